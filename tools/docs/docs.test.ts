@@ -15,7 +15,9 @@ docs('install the repository that package.json names', () => {
   for (const { text, right } of installPages()) assert.fixture(text, right);
 });
 
-const names = readdirSync(join(ROOT, 'docs')).map((name) => `docs/${name}`);
+const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.md'))
+  .map((name) => `docs/${name}`);
 testPages(
   docs,
   ['README.md', ...names].filter((path) => path.includes(PAGE ?? '')),

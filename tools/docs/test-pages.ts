@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createRequire } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -37,7 +37,8 @@ export function testPages(
 ): void {
   const pages = paths.map((path) => ({
     path,
-    folder: basename(path, '.md'),
+    // Pages in different folders may have the same name.
+    folder: path.replace(/\W/g, '-'),
     programs: programsOf(readFileSync(join(ROOT, path), 'utf8')),
   }));
   /** Below the package, so that `import 'tangolog'` finds it. */
