@@ -6,10 +6,10 @@ import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
-import type { Fields } from './class-lines.ts';
-import { classOfObject, isLocks } from './classes.ts';
-import { firstLine, lastLine } from './export-marks.ts';
-import { lineOf } from './json-lines.ts';
+import type { Fields } from '../../tango-objects/export/class-lines.ts';
+import { classOfObject, isLocks } from '../../tango-objects/export/classes.ts';
+import { firstLine, lastLine } from '../../tango-objects/export/export-marks.ts';
+import { lineOf } from '../../tango-objects/export/json-lines.ts';
 import { withStored } from './stored-log.ts';
 
 /** Characters that are written at once. */

@@ -7,12 +7,12 @@ import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
 import { show } from '../../runtime/log/arguments.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { type Fields, LineError, type NewObject } from '../../tango-objects/export/class-lines.ts';
+import { classOfLine } from '../../tango-objects/export/classes.ts';
+import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts';
+import { fieldsOf, NoJson } from '../../tango-objects/export/json-lines.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { type Fields, LineError, type NewObject } from './class-lines.ts';
-import { classOfLine } from './classes.ts';
-import { ExportMarks, isMark } from './export-marks.ts';
 import { unzipped } from './export-source.ts';
-import { fieldsOf, NoJson } from './json-lines.ts';
 import { textLines } from './text-lines.ts';
 
 /** A folder in the directory, where the store is made. The next import removes what a killed one has left. */

@@ -1,10 +1,10 @@
 /** What is in a store, for people and for programs. */
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { FORMAT, type StoreShape } from '../../runtime/journal/store-shape.ts';
+import { classOfObject, isKnownClass, isLocks } from '../../tango-objects/export/classes.ts';
 import { grouped } from '../text/counted-words.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
-import { classOfObject, isKnownClass, isLocks } from './classes.ts';
 import { withStored } from './stored-log.ts';
 
 export interface StoreReport {

@@ -18,9 +18,9 @@ import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
+import { anyValue, checkRandom, inStore } from '../../tango-objects/testing/any-store.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
-import { anyValue, checkRandom, inStore } from './testing/any-store.ts';
 
 const roundTrip = suite('round trip');
 
@@ -299,23 +299,28 @@ const anyObjects = fc.record({
 });
 
 inLongRun(roundTrip)('stores with anything in them', async () => {
-  await checkRandom('round-trip', anyObjects, { short: 1, long: 20 }, async (all) => {
-    await copied(async (tango) => {
-      const map = await tango.map(all.name);
-      const values = await tango.map('values', { values: 'log' });
-      for (const [key, value] of all.map) {
-        await map.set(key, value);
-        await values.set(key, value);
-      }
-      const set = await tango.set('set');
-      for (const value of all.set) await set.add(value);
-      await (await tango.list('list')).push(...all.list);
-      await (await tango.queue('queue')).push(...all.queue);
-      await (await tango.register('register')).set(all.data);
-      await (await tango.namespace('nodes')).create('/node', all.data);
-      await (await tango.object(Journal, 'journal')).add(all.data);
-    });
-  });
+  await checkRandom(
+    'cli/store-tools/round-trip',
+    anyObjects,
+    { short: 1, long: 20 },
+    async (all) => {
+      await copied(async (tango) => {
+        const map = await tango.map(all.name);
+        const values = await tango.map('values', { values: 'log' });
+        for (const [key, value] of all.map) {
+          await map.set(key, value);
+          await values.set(key, value);
+        }
+        const set = await tango.set('set');
+        for (const value of all.set) await set.add(value);
+        await (await tango.list('list')).push(...all.list);
+        await (await tango.queue('queue')).push(...all.queue);
+        await (await tango.register('register')).set(all.data);
+        await (await tango.namespace('nodes')).create('/node', all.data);
+        await (await tango.object(Journal, 'journal')).add(all.data);
+      });
+    },
+  );
 });
 
 roundTrip('of an export that was cut, what is whole is imported on demand', async () => {

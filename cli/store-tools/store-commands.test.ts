@@ -19,9 +19,9 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
+import { inStore } from '../../tango-objects/testing/any-store.ts';
 import { runCommands as tangolog } from '../commands.ts';
 import { describeStore, type StoreReport } from './inspect-store.ts';
-import { inStore } from './testing/any-store.ts';
 
 const CLI = fileURLToPath(
   new URL(`../../bench/tangolog${extname(import.meta.url)}`, import.meta.url),

@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:buffer';
 import { TextDecoder } from 'node:util';
-import { LineError } from './class-lines.ts';
+import { LineError } from '../../tango-objects/export/class-lines.ts';
 import { peeked } from './export-source.ts';
 
 export interface TextLine {

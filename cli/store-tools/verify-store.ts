@@ -1,6 +1,7 @@
 /** Reads all that a process would read of a store, plays its objects, and looks at every element. */
+
+import { classOfObject, isKnownClass, isLocks } from '../../tango-objects/export/classes.ts';
 import { count } from '../text/counted-words.ts';
-import { classOfObject, isKnownClass, isLocks } from './classes.ts';
 import { withStored } from './stored-log.ts';
 
 /** What was found, as text. Rejects with ERR_CORRUPT, which names the place; otherwise as withStored. */

@@ -2,10 +2,10 @@
 import { nearestWord, show } from '../../runtime/log/arguments.ts';
 import { keeperName } from '../../runtime/objects/base/object-type.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import { TangoJobs } from '../../tango-objects/jobs/tango-jobs.ts';
-import { LockTable } from '../../tango-objects/lock-table.ts';
-import { TangoNamespace } from '../../tango-objects/namespace/tango-namespace.ts';
-import { TangoLedgers } from '../../tango-objects/tango-ledgers.ts';
+import { TangoJobs } from '../jobs/tango-jobs.ts';
+import { LockTable } from '../lock-table.ts';
+import { TangoNamespace } from '../namespace/tango-namespace.ts';
+import { TangoLedgers } from '../tango-ledgers.ts';
 import { type ClassLines, type Fields, LineError } from './class-lines.ts';
 import { elementClasses } from './element-lines.ts';
 import { jobLines } from './job-lines.ts';

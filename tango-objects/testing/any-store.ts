@@ -1,7 +1,7 @@
 /** For tests: stores with whatever objects can hold, and the command that makes the same ones again. */
 import fc from 'fast-check';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
-import { open, type Tango } from '../../../tango-objects/tango.ts';
+import { amount } from '../../shared-memory/testing/amounts.ts';
+import { open, type Tango } from '../tango.ts';
 
 export const anyValue = fc.anything({
   withBigInt: true,
@@ -35,7 +35,7 @@ export async function checkRandom<T>(
   runs: { readonly short: number; readonly long: number },
   property: (value: T) => void | Promise<void>,
 ): Promise<void> {
-  const seed = Number(process.env.SEED ?? (Math.random() * 2 ** 31) | 0);
+  const seed = Number(process.env.SEED ?? fc.sample(fc.noBias(fc.nat()), 1)[0]);
   try {
     const numRuns = amount('RUNS', runs);
     await fc.assert(
@@ -48,7 +48,7 @@ export async function checkRandom<T>(
       },
     );
   } catch (error) {
-    const file = `dist/cli/store-tools/${test}.test.js`;
+    const file = `dist/${test}.test.js`;
     const command = `repeat: SEED=${seed} RUNS=${amount('RUNS', runs)} node ${file}`;
     const { message, cause } = error as Error;
     const why = cause instanceof Error ? cause.message : '';

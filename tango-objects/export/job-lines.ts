@@ -4,9 +4,9 @@
  *     {"key":"order 7","data":{…},"dueAt":1767225600000,"retries":3}
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
  */
-import { checkJob } from '../../tango-objects/jobs/job-options.ts';
-import type { SavedJob } from '../../tango-objects/jobs/job-table.ts';
-import { TangoJobs } from '../../tango-objects/jobs/tango-jobs.ts';
+import { checkJob } from '../jobs/job-options.ts';
+import type { SavedJob } from '../jobs/job-table.ts';
+import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkFields, countOf, type Fields, LineError, linesOf } from './class-lines.ts';
 
 const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs'];

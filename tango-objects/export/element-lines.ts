@@ -1,13 +1,13 @@
 /** Lines of the classes whose elements are changed one by one: maps, sets, lists, queues, single values. */
-import type { ReplicatedMap } from '../../tango-objects/replicated-map.ts';
-import { TangoCounter } from '../../tango-objects/tango-counter.ts';
-import { TangoList } from '../../tango-objects/tango-list.ts';
-import { TangoLogMap } from '../../tango-objects/tango-log-map.ts';
-import { TangoMap } from '../../tango-objects/tango-map.ts';
-import { TangoQueue } from '../../tango-objects/tango-queue.ts';
-import { TangoRegister } from '../../tango-objects/tango-register.ts';
-import { TangoSet } from '../../tango-objects/tango-set.ts';
-import { TangoSortedMap } from '../../tango-objects/tango-sorted-map.ts';
+import type { ReplicatedMap } from '../replicated-map.ts';
+import { TangoCounter } from '../tango-counter.ts';
+import { TangoList } from '../tango-list.ts';
+import { TangoLogMap } from '../tango-log-map.ts';
+import { TangoMap } from '../tango-map.ts';
+import { TangoQueue } from '../tango-queue.ts';
+import { TangoRegister } from '../tango-register.ts';
+import { TangoSet } from '../tango-set.ts';
+import { TangoSortedMap } from '../tango-sorted-map.ts';
 import {
   type ClassLines,
   checkFields,

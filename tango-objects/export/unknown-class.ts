@@ -7,7 +7,7 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import { RecordedHistory, restoreState } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
-import type { Tango } from '../../tango-objects/tango.ts';
+import type { Tango } from '../../runtime/tango.ts';
 import {
   type ClassLines,
   checkFields,

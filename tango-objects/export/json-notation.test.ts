@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
+import { anyValue, checkRandom } from '../testing/any-store.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';
-import { anyValue, checkRandom } from './testing/any-store.ts';
 
 const notation = suite('json-notation');
 
@@ -105,9 +105,14 @@ for (const [text, message] of [
 }
 
 notation('any value comes back as it went in', async () => {
-  await checkRandom('json-notation', anyValue, { short: 500, long: 20_000 }, (value) => {
-    expectSame(valueOfText(textOf(value)), value);
-  });
+  await checkRandom(
+    'tango-objects/export/json-notation',
+    anyValue,
+    { short: 500, long: 20_000 },
+    (value) => {
+      expectSame(valueOfText(textOf(value)), value);
+    },
+  );
 });
 
 notation.run();

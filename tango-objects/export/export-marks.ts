@@ -4,7 +4,6 @@
  */
 import { TangoError } from '../../actors/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
-import { grouped } from '../text/counted-words.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 
 /** Of the lines. A later one is refused. */
@@ -69,7 +68,8 @@ export class ExportMarks {
       );
     }
     if (lines < this.#lines) {
-      notes.push(`of ${grouped(this.#lines)} lines of the export, ${grouped(lines)} are here`);
+      const [all, here] = [this.#lines, lines].map((count) => count.toLocaleString('en-US'));
+      notes.push(`of ${all} lines of the export, ${here} are here`);
     }
     return notes;
   }

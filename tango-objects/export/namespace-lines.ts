@@ -1,9 +1,9 @@
 /** Lines of namespaces: a node each, parents first. Ephemeral nodes ended with their sessions. */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import { checkPath, childOf, parentOf, ROOT } from '../../tango-objects/namespace/node-path.ts';
-import { newNode, PERSISTENT, type TreeNode } from '../../tango-objects/namespace/node-tree.ts';
-import { TangoNamespace } from '../../tango-objects/namespace/tango-namespace.ts';
+import { checkPath, childOf, parentOf, ROOT } from '../namespace/node-path.ts';
+import { newNode, PERSISTENT, type TreeNode } from '../namespace/node-tree.ts';
+import { TangoNamespace } from '../namespace/tango-namespace.ts';
 import {
   checkFields,
   countOf,

@@ -3,7 +3,7 @@ import { nearestWord } from '../../runtime/log/arguments.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import type { Tango } from '../../tango-objects/tango.ts';
+import type { Tango } from '../../runtime/tango.ts';
 
 /** What a line says beside `object` and `class`, as values. */
 export type Fields = Readonly<Record<string, unknown>>;
