@@ -27,7 +27,7 @@ const require = createRequire(import.meta.url);
 
 /**
  * `paths` are those of the pages, relative to the root. `few` takes from all programs those that run.
- * `addFiles` may put more files beside the folders of the pages, for their programs to import.
+ * `addFiles` may put more files into the folder of a page (its path without `.md`), to be imported.
  */
 export function testPages(
   tests: Test,
@@ -37,8 +37,7 @@ export function testPages(
 ): void {
   const pages = paths.map((path) => ({
     path,
-    // Pages in different folders may have the same name.
-    folder: path.replace(/\W/g, '-'),
+    folder: path.replace(/\.md$/, ''),
     programs: programsOf(readFileSync(join(ROOT, path), 'utf8')),
   }));
   /** Below the package, so that `import 'tangolog'` finds it. */
@@ -50,7 +49,7 @@ export function testPages(
   tests.before(async () => {
     if (ETCD_VERSION !== undefined) etcd = await EtcdCluster.start();
     for (const { folder, programs } of pages) {
-      mkdirSync(join(files, folder));
+      mkdirSync(join(files, folder), { recursive: true });
       for (const program of programs) {
         const text = onThisMachine(program, etcd?.endpoints[0] ?? 'http://127.0.0.1');
         writeFileSync(join(files, folder, program.name), text);

@@ -18,7 +18,7 @@ function addTypes(folder: string): void {
   const packed = readFileSync(join(ROOT, FOLDER, '043dbf7-types.json.gz'));
   const types: Record<string, string> = JSON.parse(gunzipSync(packed).toString());
   for (const [name, text] of Object.entries(types)) {
-    const path = join(folder, '043dbf7-types', 'old', name);
+    const path = join(folder, FOLDER, '043dbf7-types', 'old', name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text);
   }
