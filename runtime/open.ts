@@ -181,11 +181,11 @@ export async function openWith<T extends Tango>(
         await registrar.close();
         await system.close();
         await store?.close?.();
-        endDisk(memory, waitsForDisk);
+        endDisk(memory);
       },
     });
     if (recovered !== undefined) await tango.settleIn();
-    if (checked.isKept && !waitsForDisk) flushAtEnd(tango);
+    if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures.mayLag);
     return tango;
   } catch (error) {
     for (const leave of leavings.reverse()) await leave();
@@ -212,11 +212,11 @@ async function linked(
 }
 
 /** The log is closed. Throws if changes are lost that no call has waited for. */
-function endDisk({ sequencer, journalFigures }: LogMemory, waitsForDisk: boolean): void {
+function endDisk({ sequencer, journalFigures }: LogMemory): void {
   // The journal may have died before it could say so: threads that block learn it in no other way.
   sequencer.refuse(JOURNAL_ENDED);
   const { whyEndIsLacking } = journalFigures;
-  if (whyEndIsLacking !== 0 && !waitsForDisk) throw endLostError(whyEndIsLacking);
+  if (whyEndIsLacking !== 0 && journalFigures.mayLag) throw endLostError(whyEndIsLacking);
 }
 
 /** The log's first projection, and where its actors live. */

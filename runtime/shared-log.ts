@@ -138,7 +138,7 @@ export class SharedLog {
     outcome.begin();
     this.#link.client.append(bytes, streams, false, outcome);
     this.#link.drive(outcome.isSettled);
-    return this.#gate.runSync(() => this.#link.takeKept(outcome));
+    return this.#gate.runSync(() => this.#link.takeKept(outcome, this.#link.kept));
   }
 
   /**

@@ -1,7 +1,8 @@
 /** What the journal has done for a log. The thread with the file writes it, for the stats of all threads. */
 import { JOURNAL_FIGURES_OFFSET } from './sequencer-layout.ts';
 
-const [SYNCS, BYTES, SLOWEST_MS, FILE_BYTES, LACKS_END, COUNT] = [0, 1, 2, 3, 4, 5];
+const [SYNCS, BYTES, SLOWEST_MS, FILE_BYTES, LACKS_END, TOLD_EARLY] = [0, 1, 2, 3, 4, 5];
+const COUNT = 6;
 
 export class JournalFigures {
   readonly #figures: Float64Array;
@@ -27,6 +28,16 @@ export class JournalFigures {
   /** The log is closed, and the disk lacks its end. `reason`: DISK_FULL or DISK_FAILED. */
   lacksEnd(reason: number): void {
     this.#figures[LACKS_END] = reason;
+  }
+
+  /** Any thread, BEFORE its first change that does not wait for the disk. */
+  toldEarly(): void {
+    this.#figures[TOLD_EARLY] = 1;
+  }
+
+  /** Whether the disk may lack changes that were acknowledged. */
+  get mayLag(): boolean {
+    return this.#figures[TOLD_EARLY] !== 0;
   }
 
   /** The reason, or 0. */

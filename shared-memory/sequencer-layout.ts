@@ -21,10 +21,12 @@
  *      | durable mark (64 bit): every position below it is on disk ·   |
  *      | grant limit (64 bit): no position at or above it is granted · |
  *      | refused: why none is, 0: they are · whether the log is on     |
- *      | disk · the journal's figures: 5 doubles                       |  the journal
- *  512 +---------------------------------------------------------------+
+ *      | disk · the journal's figures: 6 doubles                       |  the thread with the pen
+ *  520 +---------------------------------------------------------------+
+ *      | the pen, and where the file ends (journal-pen.ts)             |
+ *  640 +---------------------------------------------------------------+
  *      | history start (64 bit) · streams known                        |  under the lock
- *  576 +---------------------------------------------------------------+
+ *  704 +---------------------------------------------------------------+
  *      | stream index: a word a bucket, open addressing;               |  under the lock
  *      |   1 + record, believed only if the record names the bucket    |
  *      +---------------------------------------------------------------+
@@ -62,9 +64,10 @@ export const REFUSED = 464 / WORD_BYTES;
 export const KEPT = 468 / WORD_BYTES;
 /** For people: journal-figures.ts. */
 export const JOURNAL_FIGURES_OFFSET = 472;
-export const HISTORY_START = 512 / LONG_BYTES;
-export const STREAMS_KNOWN = 520 / WORD_BYTES;
-export const STREAM_INDEX_OFFSET = 576;
+export const JOURNAL_PEN_OFFSET = 520;
+export const HISTORY_START = 640 / LONG_BYTES;
+export const STREAMS_KNOWN = 648 / WORD_BYTES;
+export const STREAM_INDEX_OFFSET = 704;
 
 /** Doubles of a stream record before its positions. */
 export const RECORD_STREAM = 0;

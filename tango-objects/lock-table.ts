@@ -6,6 +6,7 @@
 
 import type { TangoError } from '../actors/tango-error.ts';
 import { abortedError, invalid } from '../runtime/log/arguments.ts';
+import type { Durability } from '../runtime/log/durability.ts';
 import { inTurns } from '../runtime/log/loop-turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
@@ -37,6 +38,14 @@ type Operation =
   | readonly [kind: AskKind, session: SessionId, request: number, lock: string, permits?: number]
   /** The session has ended, and loses these locks and its places in their lines. */
   | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
+
+/** How a thread has opened a lock. */
+export interface LockUse {
+  readonly permits: number;
+  readonly durability: Durability | undefined;
+}
+
+type OwnRequest = Request & LockUse;
 
 function operationOf(kind: AskKind, { session, number, lock, permits }: Request): Operation {
   return permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits];
@@ -77,7 +86,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   /** How many requests this thread has made. */
   #requests = 0;
   /** Requests whose callers have gone: they may be in a line, or still get into one. */
-  readonly #abandoned = new Map<number, Request>();
+  readonly #abandoned = new Map<number, OwnRequest>();
   /** The open locks of this thread, by name. */
   readonly #parts = new Map<string, WeakRef<object>>();
   readonly #forgotten = new FinalizationRegistry((name: string) => {
@@ -118,15 +127,16 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#lines.waiting(lock);
   }
 
-  async acquire(lock: string, permits: number, signal: AbortSignal | undefined): Promise<LockHold> {
+  async acquire(lock: string, use: LockUse, signal: AbortSignal | undefined): Promise<LockHold> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
-      const request = this.#newRequest(lock, permits);
+      const request = this.#newRequest(lock, use);
       try {
-        let token = await this.change<number>(operationOf(REQUEST, request), [lock]);
+        let token = await this.#ask<number>(REQUEST, request);
         if (token === WAITS) {
           const granted = this.#granted(request, signal);
-          token = await (this.#binding.told?.(granted) ?? granted);
+          const told = () => this.#binding.told?.(granted) ?? granted;
+          token = await this.#binding.withDurability(use.durability, told);
         }
         const hold = this.#holdOf(request, token);
         if (hold !== undefined) return hold;
@@ -137,19 +147,19 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  tryAcquire(lock: string, permits: number): Promise<LockHold | undefined> {
-    if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, permits));
-    return inTurns(this.#tryAcquire(lock, permits));
+  tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, use));
+    return inTurns(this.#tryAcquire(lock, use));
   }
 
-  tryAcquireSync(lock: string, permits: number): LockHold | undefined {
+  tryAcquireSync(lock: string, use: LockUse): LockHold | undefined {
     const dead = this.#endOfDeadHolder(lock);
     if (dead !== undefined) this.changeSync(dead, [lock], ANY_TERM);
-    const request = this.#newRequest(lock, permits);
+    const request = this.#newRequest(lock, use);
     try {
-      const token = this.changeSync<number>(operationOf(TRY, request), [lock]);
+      const token = this.#askSync<number>(TRY, request);
       if (token === WAITS) return undefined;
-      return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, permits);
+      return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, use);
     } catch (error) {
       if (!this.#binding.isInBody()) void this.#abandon(request, error);
       throw error;
@@ -240,21 +250,31 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#lines.tryOut();
   }
 
-  async #tryAcquire(lock: string, permits: number): Promise<LockHold | undefined> {
+  #ask<R>(kind: AskKind, request: OwnRequest, term?: number): Promise<R> {
+    const change = () => this.change<R>(operationOf(kind, request), [request.lock], term);
+    return this.#binding.withDurability(request.durability, change);
+  }
+
+  #askSync<R>(kind: AskKind, request: OwnRequest, term?: number): R {
+    const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], term);
+    return this.#binding.withDurability(request.durability, change);
+  }
+
+  async #tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
     const dead = this.#endOfDeadHolder(lock);
     if (dead !== undefined) await this.change(dead, [lock], ANY_TERM);
-    const request = this.#newRequest(lock, permits);
+    const request = this.#newRequest(lock, use);
     try {
-      const token = await this.change<number>(operationOf(TRY, request), [lock]);
+      const token = await this.#ask<number>(TRY, request);
       if (token === WAITS) return undefined;
-      return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, permits));
+      return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, use));
     } catch (error) {
       await this.#abandon(request, error);
       throw error;
     }
   }
 
-  async #granted(request: Request, signal: AbortSignal | undefined): Promise<number> {
+  async #granted(request: OwnRequest, signal: AbortSignal | undefined): Promise<number> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
       this.ready(request.lock);
@@ -272,16 +292,15 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   /** Whether the request is in the line, or even holds the lock, is not known, unless `error` says so. */
-  async #abandon(request: Request, error: unknown): Promise<void> {
+  async #abandon(request: OwnRequest, error: unknown): Promise<void> {
     if (isFull(error) || (error as TangoError).code === 'ERR_INVALID_ARGUMENT') return;
     this.#abandoned.set(request.number, request);
     await this.#giveUp(request).catch(() => {});
   }
 
-  async #giveUp(request: Request): Promise<boolean> {
+  async #giveUp(request: OwnRequest): Promise<boolean> {
     try {
-      const operation = operationOf(GIVE_UP, request);
-      const wasThere = await this.change<boolean>(operation, [request.lock], ANY_TERM);
+      const wasThere = await this.#ask<boolean>(GIVE_UP, request, ANY_TERM);
       this.#abandoned.delete(request.number);
       return wasThere;
     } catch (error) {
@@ -290,9 +309,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  #giveUpSync(request: Request): boolean {
+  #giveUpSync(request: OwnRequest): boolean {
     try {
-      return this.changeSync<boolean>(operationOf(GIVE_UP, request), [request.lock], ANY_TERM);
+      return this.#askSync<boolean>(GIVE_UP, request, ANY_TERM);
     } catch (error) {
       if (!this.#binding.isInBody()) this.#giveUpLater(request, error);
       throw error;
@@ -300,13 +319,13 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   /** Leaves it to giveBack(). */
-  #giveUpLater(request: Request, error: unknown): void {
+  #giveUpLater(request: OwnRequest, error: unknown): void {
     if (isCorrupt(error)) this.#abandoned.delete(request.number);
     else this.#abandoned.set(request.number, request);
   }
 
   /** undefined: the session that made the request has ended, whether the log says so yet or not. */
-  #holdOf(request: Request, token: number): LockHold | undefined {
+  #holdOf(request: OwnRequest, token: number): LockHold | undefined {
     if (token === OTHER_PERMITS) {
       throw invalid('permits', request.permits, 'as many as the lock has while it is in use');
     }
@@ -325,9 +344,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     });
   }
 
-  #newRequest(lock: string, permits: number): Request {
+  #newRequest(lock: string, use: LockUse): OwnRequest {
     // A read-only view has no sessions, and refuses the change.
-    return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, permits };
+    return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...use };
   }
 
   /** If a holder's thread has died, there is no need to wait until others notice. */

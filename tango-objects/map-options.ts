@@ -1,5 +1,6 @@
 /** What maps are opened with. */
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
+import { checkDurability, type ObjectOptions } from '../runtime/log/durability.ts';
 
 /**
  * Returns what find() finds an entry by; undefined: nothing. Depends on its arguments alone, and changes
@@ -15,7 +16,8 @@ export interface ValueCodec<V> {
   decode(bytes: Uint8Array): V;
 }
 
-export interface MapOptions<K = unknown, V = unknown, I extends string = string> {
+export interface MapOptions<K = unknown, V = unknown, I extends string = string>
+  extends ObjectOptions {
   /** By name. They belong to this thread: others may have different ones, or none. */
   readonly indexes?: Readonly<Record<I, IndexFunction<K, V>>> | undefined;
   /** Default: any plain data, and what structured clone supports. */
@@ -36,12 +38,13 @@ export interface LogMapOptions<K = unknown, V = unknown, I extends string = stri
 /** The name of an index: one of those that were declared, `I`, or a text known only at run time. */
 export type IndexName<I extends string, N extends string> = string extends N ? N : I;
 
-const MAP_OPTIONS = ['indexes', 'codec', 'values'];
+const MAP_OPTIONS = ['indexes', 'codec', 'values', 'durability'];
 
 /** Throws ERR_INVALID_ARGUMENT. */
 export function checkMapOptions<K, V>(what: string, options: unknown): MapOptions<K, V> {
   if (options === undefined) return {};
   checkKeys(what, options, MAP_OPTIONS);
+  checkDurability((options as ObjectOptions).durability);
   const { indexes, codec, values = 'memory' } = options as MapOptions<K, V>;
   if (indexes !== undefined) {
     if (typeof indexes !== 'object' || indexes === null) {

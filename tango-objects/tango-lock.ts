@@ -1,15 +1,16 @@
 /** A lock for threads, with a queue and fencing tokens (Tango, section 3). */
 import { asSignal, checkInteger, checkKeys } from '../runtime/log/arguments.ts';
+import { checkDurability, type ObjectOptions } from '../runtime/log/durability.ts';
 import { inTurns } from '../runtime/log/loop-turns.ts';
 import { inBody, type ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
-import { describeOperation, LockTable } from './lock-table.ts';
+import { describeOperation, LockTable, type LockUse } from './lock-table.ts';
 
 export interface AcquireOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface LockOptions {
+export interface LockOptions extends ObjectOptions {
   /** How many may hold the lock at once, 1 … 65,536; default 1. The same wherever the lock is in use. */
   readonly permits?: number | undefined;
 }
@@ -37,20 +38,20 @@ export class TangoLock {
   readonly name: string;
   readonly #locks: LockTable;
   readonly #binding: ObjectBinding;
-  readonly #permits: number;
+  readonly #use: LockUse;
 
   /** @internal Use `tango.lock`. */
-  constructor(binding: ObjectBinding, permits = 1) {
+  constructor(binding: ObjectBinding, use: LockUse = { permits: 1, durability: undefined }) {
     this.name = binding.name;
-    this.#permits = permits;
+    this.#use = use;
     this.#binding = binding;
     this.#locks = binding.keeper as LockTable;
   }
 
   /** @internal */
-  withPermits(permits: number): TangoLock {
+  usedAs(use: LockUse): TangoLock {
     // By its own name, the class would have another one in a bundle.
-    return new (this.constructor as typeof TangoLock)(this.#binding, permits);
+    return new (this.constructor as typeof TangoLock)(this.#binding, use);
   }
 
   /**
@@ -81,14 +82,14 @@ export class TangoLock {
     const signal = asSignal(options.signal);
     // Checked immediately: what is refused in a body has to fail the body.
     if (this.#binding.isInBody()) throw inBody('a lock is acquired');
-    return inTurns(this.#locks.acquire(this.name, this.#permits, signal));
+    return inTurns(this.#locks.acquire(this.name, this.#use, signal));
   }
 
   /**
    * Takes the lock if it is free, else resolves to undefined at once. In a transaction: as tryAcquireSync.
    */
   tryAcquire(): Promise<LockHold | undefined> {
-    return this.#locks.tryAcquire(this.name, this.#permits);
+    return this.#locks.tryAcquire(this.name, this.#use);
   }
 
   /**
@@ -97,7 +98,7 @@ export class TangoLock {
    * body was given.
    */
   tryAcquireSync(): LockHold | undefined {
-    return this.#locks.tryAcquireSync(this.name, this.#permits);
+    return this.#locks.tryAcquireSync(this.name, this.#use);
   }
 }
 
@@ -106,8 +107,9 @@ export async function lockWith(
   options: LockOptions,
   open: () => Promise<TangoLock>,
 ): Promise<TangoLock> {
-  checkKeys('lock', options, ['permits']);
+  checkKeys('lock', options, ['permits', 'durability']);
   const permits = checkInteger('permits', options.permits ?? 1, 1, PERMITS_MAX);
+  const durability = checkDurability(options.durability);
   const lock = await open();
-  return permits === 1 ? lock : lock.withPermits(permits);
+  return permits === 1 && !durability ? lock : lock.usedAs({ permits, durability });
 }

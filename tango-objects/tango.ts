@@ -1,5 +1,6 @@
 /** Tango, with calls for the built-in objects. */
 import { keepName, TangoError } from '../actors/tango-error.ts';
+import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
@@ -81,13 +82,13 @@ export class Tango extends TangoOfLog {
   }
 
   /** One value. */
-  register<T>(name: string): Promise<TangoRegister<T>> {
-    return this.object<TangoRegister<T>>(TangoRegister, name);
+  register<T>(name: string, options?: ObjectOptions): Promise<TangoRegister<T>> {
+    return opened<TangoRegister<T>>(this, TangoRegister, name, options);
   }
 
   /** A number that threads add to. */
-  counter(name: string): Promise<TangoCounter> {
-    return this.object(TangoCounter, name);
+  counter(name: string, options?: ObjectOptions): Promise<TangoCounter> {
+    return opened(this, TangoCounter, name, options);
   }
 
   /** Keys and values, like a Map; with `values: 'log'` the values are only in the log. */
@@ -106,13 +107,13 @@ export class Tango extends TangoOfLog {
   }
 
   /** Ledgers with one writer each, like those of BookKeeper. */
-  ledgers(name: string): Promise<TangoLedgers> {
-    return this.object(TangoLedgers, name);
+  ledgers(name: string, options?: ObjectOptions): Promise<TangoLedgers> {
+    return opened(this, TangoLedgers, name, options);
   }
 
   /** Values, like a Set. */
-  set<T>(name: string): Promise<TangoSet<T>> {
-    return this.object<TangoSet<T>>(TangoSet, name);
+  set<T>(name: string, options?: ObjectOptions): Promise<TangoSet<T>> {
+    return opened<TangoSet<T>>(this, TangoSet, name, options);
   }
 
   /** A lock for threads, freed when the holding thread dies; `permits`: for how many at once. */
@@ -130,23 +131,23 @@ export class Tango extends TangoOfLog {
   }
 
   /** Elements by index, like an array. */
-  list<T>(name: string): Promise<TangoList<T>> {
-    return this.object<TangoList<T>>(TangoList, name);
+  list<T>(name: string, options?: ObjectOptions): Promise<TangoList<T>> {
+    return opened<TangoList<T>>(this, TangoList, name, options);
   }
 
   /** First in, first out; each element goes to one thread. */
-  queue<T>(name: string): Promise<TangoQueue<T>> {
-    return this.object<TangoQueue<T>>(TangoQueue, name);
+  queue<T>(name: string, options?: ObjectOptions): Promise<TangoQueue<T>> {
+    return opened<TangoQueue<T>>(this, TangoQueue, name, options);
   }
 
   /** Work that threads do later, and again if it fails. */
-  jobs<T>(name: string): Promise<TangoJobs<T>> {
-    return this.object<TangoJobs<T>>(TangoJobs, name);
+  jobs<T>(name: string, options?: ObjectOptions): Promise<TangoJobs<T>> {
+    return opened<TangoJobs<T>>(this, TangoJobs, name, options);
   }
 
   /** A tree of nodes with ZooKeeper's interface. */
-  namespace<T = unknown>(name: string): Promise<TangoNamespace<T>> {
-    return this.object<TangoNamespace<T>>(TangoNamespace, name);
+  namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
+    return opened<TangoNamespace<T>>(this, TangoNamespace, name, options);
   }
 
   /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */
@@ -226,4 +227,20 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
   return apart(() => attachAs(Tango, handle, options));
+}
+
+/** Opens an object that has no options of its own. */
+function opened<O>(
+  from: Pick<Tango, 'object'>,
+  type: ObjectType<O>,
+  name: string,
+  options: ObjectOptions = {},
+): Promise<O> {
+  try {
+    checkObjectOptions('this object', options);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  const { durability } = options;
+  return from.object(type, name, durability && { durability });
 }

@@ -18,6 +18,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LinkKind } from './client-options.ts';
 import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
+import type { Durability } from './durability.ts';
 import { KeptResults } from './kept.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { inNextTurn, isTurnOver } from './loop-turns.ts';
@@ -43,8 +44,10 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
 export class MailboxLink {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
-  /** undefined: no caller waits for a disk. */
+  /** What callers wait with unless they ask otherwise; undefined: they do not wait for a disk. */
   readonly kept: KeptResults | undefined;
+  /** undefined: the log has no disk. */
+  readonly #disk: KeptResults | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
   readonly #duty: Duty;
@@ -78,7 +81,8 @@ export class MailboxLink {
       this.#host.flush();
       this.kick();
     };
-    if (options.waitsForDisk) this.kept = new KeptResults(this.client, kickNow);
+    this.#disk = memory.sizes.isKept ? new KeptResults(this.client, kickNow) : undefined;
+    this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
     this.#duty = {
@@ -191,18 +195,25 @@ export class MailboxLink {
     this.restLater();
   }
 
-  /** What a blocking call has ended with: its value, or throws its error. Waits and throws as awaitKept(). */
-  takeKept<T>(outcome: Settled<T>): T {
+  /** As `kept`, for a caller that may have asked for a durability of its own. */
+  keptFor(durability: Durability | undefined): KeptResults | undefined {
+    if (durability !== 'later') return durability === undefined ? this.kept : this.#disk;
+    if (this.#disk !== undefined) this.client.memory.journalFigures.toldEarly();
+    return undefined;
+  }
+
+  /** What a blocking call has ended with: its value, or throws its error. With `kept`, awaitKept() first. */
+  takeKept<T>(outcome: Settled<T>, kept: KeptResults | undefined): T {
     this.called();
-    if (!isRefusedByDisk(outcome.error)) this.awaitKept();
+    if (kept !== undefined && !isRefusedByDisk(outcome.error)) this.awaitKept();
     return outcome.take();
   }
 
   /** Blocks until the disk has all that this thread's callers are told. ERR_DISK_FAILED, ERR_ACTOR_EXITED. */
   readonly awaitKept = (): void => {
-    if (this.kept === undefined) return;
+    if (this.#disk === undefined) return;
     const ended = new Settled<void>();
-    this.kept.after(ended).done();
+    this.#disk.after(ended).done();
     this.drive(() => ended.isSettled() || this.#keepsJournalAway());
     if (!ended.isSettled()) throw journalAwayError('what was changed may be lost');
     ended.take();

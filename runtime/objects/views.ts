@@ -26,6 +26,7 @@ import { untilFound } from './playback/until-found.ts';
 import { isTrimmedError } from './records/entry-loader.ts';
 import {
   checkPosition,
+  durabilityIn,
   type LogClient,
   type OpenGate,
   type Position,
@@ -189,12 +190,16 @@ export class Views {
 
   /** See Tango.until. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
+    const found = this.#until(read, signal);
+    return this.#link.kept?.told(found) ?? found;
+  }
+
+  #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     if (this.transactions.isInBody) throw inBody('until() is called');
     const { client } = this.#link;
     const hasCome = (): boolean => !client.isTail(this.position);
     const next = (): Promise<void> => client.arrivals.next(hasCome, signal);
-    const found = untilFound(read, signal, { sync: () => this.#sync(), next });
-    return this.#link.kept?.told(found) ?? found;
+    return untilFound(read, signal, { sync: () => this.#sync(), next });
   }
 
   /** BEFORE the gate closes: sends what this thread has changed, and gives up what it held. */
@@ -311,6 +316,8 @@ export class Views {
   ): ObjectBinding {
     /** From bind() on, which an object calls when it is made. */
     let participant = undefined as unknown as Participant;
+    let kept = this.#link.keptFor(durabilityIn(options));
+    const told = <T>(result: Promise<T>): Promise<T> => kept?.told(result) ?? result;
     return {
       id,
       name,
@@ -323,22 +330,32 @@ export class Views {
       },
       read: (key) => {
         const { current } = this.transactions;
-        if (current === undefined) this.#catchUp();
-        else current.read(participant, key === undefined ? undefined : encodeKey(key));
+        if (current === undefined) return this.#catchUp();
+        current.readsWait ||= kept !== undefined;
+        current.read(participant, key === undefined ? undefined : encodeKey(key));
       },
       isInBody: () => this.transactions.isInBody,
       learnDrops: () => this.#learnDrops(),
       change: (update, asksResult, term, operation) =>
-        this.#plain.change({ participant, update, asksResult, term, operation }),
+        this.#plain.change({ participant, update, asksResult, term, operation, kept }),
       changeSync: (update, asksResult, term, operation) => {
-        const change = { participant, update, asksResult, term, operation };
+        const change = { participant, update, asksResult, term, operation, kept };
         const isInBody = running.length > 0 && this.transactions.isInBody;
         return isInBody ? this.transactions.buffer(change) : this.#plain.changeSync(change);
       },
       transact: (body) => this.transactions.transact(body),
       transactSync: (body) => this.transactions.transactSync(body),
-      until: (read, signal) => this.until(read, signal),
-      told: this.#link.kept && ((result) => this.#link.kept?.told(result) ?? result),
+      until: (read, signal) => told(this.#until(read, signal)),
+      told: this.#link.client.memory.sizes.isKept ? told : undefined,
+      withDurability: (durability, calls) => {
+        const before = kept;
+        if (durability !== undefined) kept = this.#link.keptFor(durability);
+        try {
+          return calls();
+        } finally {
+          kept = before;
+        }
+      },
       writer: this.#link.client.incarnation,
       updateAt: (at) => this.#updateAt(at),
       turn: () => this.#run(pause(0)),

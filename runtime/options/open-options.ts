@@ -1,4 +1,5 @@
 /** What `open` accepts, with defaults and checks. */
+
 import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
@@ -9,6 +10,7 @@ import { UNIT_BYTES_MAX, UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/u
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
+import { checkDurability, type Durability } from '../log/durability.ts';
 import { COMPACT_AT } from '../objects/checkpoints/compaction.ts';
 
 export interface OpenOptions {
@@ -89,8 +91,6 @@ export interface OpenOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export type Durability = 'commit' | 'later';
-
 /** Checked options with every default filled in. */
 export interface LogOptions extends LogSizes {
   readonly holeFillMs: number;
@@ -148,7 +148,7 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
     compactAt: checkCompaction(options.compaction),
     sequencer,
     directory,
-    durability: checkDurability(options.durability, directory),
+    durability: durabilityOf(options.durability, directory),
     isKept: directory !== undefined,
     etcd,
     isClustered: etcd !== undefined,
@@ -197,11 +197,9 @@ function checkStore({ directory, etcd, sequencer }: OpenOptions): string | undef
   throw new TangoError('ERR_UNSUPPORTED', 'a log that outlives its process needs its sequencer');
 }
 
-function checkDurability(durability: unknown, directory: string | undefined): Durability {
+function durabilityOf(given: unknown, directory: string | undefined): Durability {
+  const durability = checkDurability(given);
   if (durability === undefined) return 'commit';
-  if (durability !== 'commit' && durability !== 'later') {
-    throw invalid('durability', durability, "'commit' or 'later'");
-  }
   if (directory !== undefined) return durability;
   throw invalid('durability', durability, 'used with `directory`');
 }

@@ -81,7 +81,7 @@ const MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a lock is told before its release is on disk',
     file: 'runtime/objects/views',
-    edits: [['this.#link.kept?.told(result) ?? result', 'result']],
+    edits: [['kept?.told(result) ?? result', 'result']],
     seenBy: [RESULTS, /the release is on the disk/],
   },
   {

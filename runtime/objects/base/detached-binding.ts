@@ -35,6 +35,7 @@ export function detachedObject<O>(
     writer: 0,
     updateAt,
     told: undefined,
+    withDurability: (_durability, calls) => calls(),
     turn: async () => {},
   }));
 }

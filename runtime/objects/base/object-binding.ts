@@ -1,5 +1,6 @@
 /** What an object and its host know about each other. */
 import { TangoError } from '../../../actors/tango-error.ts';
+import type { Durability } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
@@ -54,6 +55,8 @@ export interface ObjectBinding {
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T>;
   /** As `result`, once the disk has what it was read from; undefined for a log in memory alone. */
   readonly told: (<T>(result: Promise<T>) => Promise<T>) | undefined;
+  /** What `calls` begins has this durability instead of the object's, if there is one. */
+  withDurability<T>(durability: Durability | undefined, calls: () => T): T;
   /** Identifies this thread's log client, and is never used twice; 0 where nothing can be changed. */
   readonly writer: number;
   /** The change at a place in the log; undefined: it is trimmed. */

@@ -8,7 +8,7 @@ import { type RecordOutcome, resultOf } from '../base/playback-listener.ts';
 import type { Participant } from '../base/trials.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { Playback } from '../playback/playback.ts';
-import { type OpenGate, Settled, type StreamId } from '../records/log.ts';
+import { type KeptResults, type OpenGate, Settled, type StreamId } from '../records/log.ts';
 import { streamOf, type Update } from '../records/record.ts';
 import type { CallLine } from './call-line.ts';
 import type { Change } from './change-queue.ts';
@@ -36,6 +36,8 @@ export interface PlainChange {
   readonly term: number | undefined;
   /** That of the update. */
   readonly operation: unknown;
+  /** undefined: the caller does not wait for a disk. */
+  readonly kept: KeptResults | undefined;
 }
 
 /** Longer changes have a promise of their own. */
@@ -62,8 +64,9 @@ export class PlainChanges {
     // What waits in the line, or for room, must not keep others from their callers.
     const isAlone =
       line.first !== undefined || change.update.end - change.update.start > SHORT_BYTES_MAX;
-    const isShared = !isAlone && this.#promises?.isOver === false;
-    const promises = isShared ? this.#promises! : new TurnPromises(gate, link.kept);
+    const isShared =
+      !isAlone && this.#promises?.isOver === false && this.#promises.kept === change.kept;
+    const promises = isShared ? this.#promises! : new TurnPromises(gate, change.kept);
     const told = promises.add();
     let isSent = false;
     try {
@@ -108,7 +111,7 @@ export class PlainChanges {
     if (told === undefined || told instanceof Settled) {
       return resultOf(this.#settled(change, isIdle, told));
     }
-    if (link.kept !== undefined) gate.runSync(link.awaitKept);
+    if (change.kept !== undefined) gate.runSync(link.awaitKept);
     return asksResult ? resultOf(told) : undefined;
   }
 
@@ -125,7 +128,7 @@ export class PlainChanges {
       if (!outcome.isSettled()) link.drive(outcome.isSettled);
     }
     called(true);
-    return gate.runSync(() => link.takeKept(outcome));
+    return gate.runSync(() => link.takeKept(outcome, change.kept));
   }
 
   /** Sends what this turn has changed so far. */

@@ -1,7 +1,14 @@
 /** What `transact` accepts. */
 import { types } from 'node:util';
 import { TangoError } from '../../../actors/tango-error.ts';
-import { checkInteger, checkKeys, checkSignal, invalid } from '../records/log.ts';
+import {
+  checkDurability,
+  checkInteger,
+  checkKeys,
+  checkSignal,
+  type Durability,
+  invalid,
+} from '../records/log.ts';
 
 export interface TransactOptions {
   /** Conflicts before ERR_CONFLICT, 0 … 1,000,000; default 100. */
@@ -12,6 +19,8 @@ export interface TransactOptions {
   readonly stale?: boolean | undefined;
   /** Checked before every attempt. */
   readonly signal?: AbortSignal | undefined;
+  /** Whether the result waits for the disk; default: if any object that the body changes does. */
+  readonly durability?: Durability | undefined;
 }
 
 export interface CheckedTransact {
@@ -19,11 +28,18 @@ export interface CheckedTransact {
   readonly readOnly: boolean;
   readonly stale: boolean;
   readonly signal: AbortSignal | undefined;
+  readonly durability: Durability | undefined;
 }
 
 const RETRIES = 100;
-const KEYS = ['retries', 'readOnly', 'stale', 'signal'];
-const NO_OPTIONS = { retries: RETRIES, readOnly: false, stale: false, signal: undefined };
+const KEYS = ['retries', 'readOnly', 'stale', 'signal', 'durability'];
+const NO_OPTIONS = {
+  retries: RETRIES,
+  readOnly: false,
+  stale: false,
+  signal: undefined,
+  durability: undefined,
+};
 
 /** Throws ERR_INVALID_ARGUMENT, ERR_ASYNC_TRANSACTION. */
 export function checkTransact(body: unknown, options?: TransactOptions): CheckedTransact {
@@ -37,7 +53,8 @@ export function checkTransact(body: unknown, options?: TransactOptions): Checked
   if (typeof readOnly !== 'boolean') throw invalid('readOnly', readOnly, 'a boolean');
   if (typeof stale !== 'boolean') throw invalid('stale', stale, 'a boolean');
   checkInteger('retries', retries, 0, 1_000_000);
-  return { retries, readOnly, stale, signal: checkSignal(options.signal) };
+  const durability = checkDurability(options.durability);
+  return { retries, readOnly, stale, signal: checkSignal(options.signal), durability };
 }
 
 /** Refuses a promise: a body that continued later would do so without its snapshot. */

@@ -6,7 +6,7 @@
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { type Participant, Trials } from '../base/trials.ts';
-import type { Position } from '../records/log.ts';
+import type { Durability, Position } from '../records/log.ts';
 import {
   type Commit,
   type ObjectId,
@@ -55,6 +55,9 @@ export class Transaction {
   #parts: number[] = NO_ELEMENTS;
   /** Something that the body reads was trimmed: this attempt cannot succeed any more. */
   isLost = false;
+  /** Whether any object that it has read, or changed, waits for the disk; undefined: there is none. */
+  readsWait: boolean | undefined;
+  changesWait: boolean | undefined;
 
   /**
    * `bytesMax`: the size of everything that it changes. `isStale`: the snapshot may be long past. It does not
@@ -134,6 +137,15 @@ export class Transaction {
     const updates = this.#changes.map(({ update }) => update);
     const reads = this.#readsWhole ? this.#uncoveredReads() : this.#reads;
     return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates };
+  }
+
+  /** By the objects that `record` changes. Without one, the result tells only what the body has seen. */
+  durability(record: Commit | undefined): Durability | undefined {
+    const waits = record
+      ? this.changesWait
+      : this.changesWait || (this.readsWait ?? this.changesWait);
+    if (waits === undefined) return undefined;
+    return waits ? 'commit' : 'later';
   }
 
   /** A read of the whole object covers each of its keys. */

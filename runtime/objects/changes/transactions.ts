@@ -13,7 +13,10 @@ import { ANY_STREAM, type Precedence } from '../playback/precedence.ts';
 import { running } from '../playback/running.ts';
 import {
   abortedError,
+  type Completion,
+  type Durability,
   invalid,
+  type KeptResults,
   type LogClient,
   type OpenGate,
   Settled,
@@ -82,6 +85,10 @@ export class Transactions {
   /** The transaction whose body is running. */
   current: Transaction | undefined;
   #isReadOnly = false;
+  /** That of the outermost running body that has one. */
+  #durability: Durability | undefined;
+  /** Whether the result of the last attempt waits for the disk. The next transaction begins after that. */
+  #kept: KeptResults | undefined;
 
   constructor(world: TransactionWorld) {
     this.#world = world;
@@ -109,7 +116,7 @@ export class Transactions {
       const inContext = (): T =>
         context === undefined ? body() : context.runInAsyncScope<undefined, T>(body);
       const caller = { done, failed: (error: unknown) => done(gate.failed(error)) };
-      const told = link.kept?.after(caller) ?? caller;
+      const told = link.client.memory.sizes.isKept ? this.#afterDisk<T>(caller) : caller;
       const tried = this.#tryAtOnce(inContext, checked);
       if ('error' in tried) return told.failed(tried.error);
       if ('result' in tried) return told.done(tried.result);
@@ -122,6 +129,11 @@ export class Transactions {
     return link.inTurns(result);
   }
 
+  #afterDisk<T>(caller: Completion<T>): Completion<T> {
+    const told = (): Completion<T> => this.#kept?.after(caller) ?? caller;
+    return { done: (value) => told().done(value), failed: (error) => told().failed(error) };
+  }
+
   /** See Tango.transactSync. */
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
@@ -129,7 +141,7 @@ export class Transactions {
     const { gate, line, link, called } = this.#world;
     const tried = this.#tryAtOnce(body, checked);
     if ('result' in tried) {
-      if (link.kept !== undefined) gate.runSync(link.awaitKept);
+      if (this.#kept !== undefined) gate.runSync(link.awaitKept);
       return tried.result;
     }
     const settled = new Settled<T>();
@@ -139,9 +151,10 @@ export class Transactions {
       line.settle();
       line.call(this.#steps(body, checked, tried), settled);
       if (!settled.isSettled()) line.settle();
-      called(true);
     }
-    return gate.runSync(() => link.takeKept(settled));
+    const kept = this.#kept;
+    if (!('error' in tried)) called(true);
+    return gate.runSync(() => link.takeKept(settled, kept));
   }
 
   /** An object's own code that runs within a step of this thread cannot wait for other calls. */
@@ -283,7 +296,7 @@ export class Transactions {
    * Keeps a change made within a body until the body ends. Returns its result there if that is asked
    * for. Throws ERR_UNSUPPORTED if the body of another log is running, which could not take it back.
    */
-  buffer({ participant, update, asksResult, operation }: PlainChange): unknown {
+  buffer({ participant, update, asksResult, operation, kept }: PlainChange): unknown {
     const isAlone = this.current !== undefined && running.length === 1;
     if (!isAlone && this.#isInForeignBody) {
       const text =
@@ -291,16 +304,23 @@ export class Transactions {
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
     if (this.#isReadOnly) throw invalid('readOnly', true, 'false: the body changes something');
+    if (this.current !== undefined) {
+      this.current.changesWait ||= this.#durability
+        ? this.#durability === 'commit'
+        : kept !== undefined;
+    }
     if (asksResult) return this.current?.changeAndRead(participant, update, operation);
     this.current?.change(participant, update, operation);
     return undefined;
   }
 
   /** Runs a body within another one, as a part of it. If it throws, none of its changes remain. */
-  #joined<T>(body: () => T, { readOnly }: CheckedTransact): T {
+  #joined<T>(body: () => T, { readOnly, durability }: CheckedTransact): T {
     const transaction = this.current;
     const wasReadOnly = this.#isReadOnly;
+    const outer = this.#durability;
     this.#isReadOnly ||= readOnly;
+    this.#durability ??= durability;
     transaction?.beginPart();
     let isKept = false;
     try {
@@ -310,11 +330,13 @@ export class Transactions {
     } finally {
       transaction?.endPart(isKept);
       this.#isReadOnly = wasReadOnly;
+      this.#durability = outer;
     }
   }
 
   /** The snapshot stays held if there is a record. `wasLost`: the previous attempt was lost. */
-  #attempt<T>(body: () => T, { readOnly, stale }: CheckedTransact, wasLost: boolean): Outcome<T> {
+  #attempt<T>(body: () => T, checked: CheckedTransact, wasLost: boolean): Outcome<T> {
+    const { readOnly, stale, durability } = checked;
     const { client, holds, outbox, playback } = this.#world;
     const snapshot = playback.position;
     const isStale = stale && (client.gateway !== undefined || !client.isTail(snapshot));
@@ -330,6 +352,7 @@ export class Transactions {
     this.current = transaction;
     running.push(client);
     this.#isReadOnly = readOnly;
+    this.#durability = durability;
     try {
       const result = checkResult(body());
       if (transaction.isLost) return LOST;
@@ -345,6 +368,9 @@ export class Transactions {
       playback.isFrozen = false;
       if (lowest !== undefined) holds.release(lowest);
       if (record === undefined) holds.release(snapshot);
+      if (client.memory.sizes.isKept) {
+        this.#kept = this.#world.link.keptFor(durability ?? transaction.durability(record));
+      }
     }
   }
 

@@ -44,7 +44,7 @@ class Told {
 
 export class TurnPromises {
   readonly #gate: OpenGate;
-  readonly #kept: KeptResults | undefined;
+  readonly kept: KeptResults | undefined;
   readonly #changes: Told[] = [];
   #left = 0;
   #taken = 0;
@@ -60,7 +60,7 @@ export class TurnPromises {
   /** `kept`: undefined if nothing waits for a disk. */
   constructor(gate: OpenGate, kept: KeptResults | undefined) {
     this.#gate = gate;
-    this.#kept = kept;
+    this.kept = kept;
   }
 
   /** Whether it takes no more: its changes have ended, or there are so many that they would wait for long. */
@@ -80,8 +80,8 @@ export class TurnPromises {
   told(): void {
     if (--this.#left > 0) return;
     this.#isEarly = this.#changes.some(({ error }) => isRefusedByDisk(error));
-    if (this.#kept === undefined || this.#isEarly) return this.#end();
-    this.#kept.when((refusal) => {
+    if (this.kept === undefined || this.#isEarly) return this.#end();
+    this.kept.when((refusal) => {
       this.#refusal = refusal;
       this.#end();
     });
@@ -92,6 +92,6 @@ export class TurnPromises {
     const { value, error, hasFailed } = this.#changes[this.#taken++];
     if (hasFailed) return this.#gate.failed(error);
     if (this.#refusal !== undefined) return this.#gate.failed(this.#refusal);
-    return this.#isEarly && this.#kept ? this.#kept.told(Promise.resolve(value)) : value;
+    return this.#isEarly && this.kept ? this.kept.told(Promise.resolve(value)) : value;
   };
 }

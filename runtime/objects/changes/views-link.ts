@@ -15,6 +15,7 @@ export type ViewsLink = Pick<
   | 'restLater'
   | 'rested'
   | 'kept'
+  | 'keptFor'
   | 'kick'
   | 'inTurns'
   | 'atTurnEnd'

@@ -11,6 +11,7 @@ export {
 } from '../../log/arguments.ts';
 export { trimPrefix } from '../../log/chain.ts';
 export { isRefusedByDisk } from '../../log/disk-error.ts';
+export { checkDurability, type Durability, durabilityIn } from '../../log/durability.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { Feed, type FeedSource, type Reach } from '../../log/feed.ts';
 export { type KeptResults, untilRefused } from '../../log/kept.ts';
