@@ -272,6 +272,7 @@ actorSystem('gives the index to a successor only once it is vacated', async () =
   const system = await one.start();
   const incarnation = one.memory.threads.incarnation(2);
   await within(DEADLINE_MS, 'the kill', system.kill(2));
+  await until('the question whether to replace it', () => asked.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 50));
   assert.equal(asked, [2]);
   assert.is(one.state(2), ThreadState.EXITED, 'messages to the dead find no thread');

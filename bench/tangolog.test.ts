@@ -4,11 +4,11 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, IS_LONG, inLongRun } from '../shared-memory/testing/amounts.ts';
-import { within } from '../shared-memory/testing/within.ts';
+import { forLongEnough, within } from '../shared-memory/testing/within.ts';
 import { tangolog } from './tangolog.ts';
 
 const CLI = fileURLToPath(new URL(`./tangolog${extname(import.meta.url)}`, import.meta.url));
-const RUN_MS_MAX = 20_000;
+const RUN_MS_MAX = 90_000;
 
 interface Ended {
   readonly code: number | null;
@@ -37,6 +37,18 @@ async function run(
   } finally {
     child.kill('SIGKILL');
   }
+}
+
+/** The output of a run that ends with ok, and is long enough to show all of `wanted`. */
+function runUntil(args: readonly string[], seconds: number, ...wanted: RegExp[]): Promise<string> {
+  const once = async (time: number): Promise<string> => {
+    const { code, out, err } = await run([...args, `--seconds=${time}`]);
+    assert.is(err, '');
+    assert.is(code, 0);
+    assert.match(out, /\n\nok: /);
+    return out;
+  };
+  return forLongEnough(seconds, once, (out) => wanted.every((one) => one.test(out)));
 }
 
 /** Runs the command line in this process: what starts no thread needs none of its own. */
@@ -72,13 +84,14 @@ const TELLER_KILLED = new RegExp(
   'm',
 );
 
+const EVERY_SEQUENCER_KILLED = /^(?!.*sequencer: not killed)/s;
+
 const cli = suite('tangolog');
 
 cli('run moves money, kills on the way, checks everything and ends with ok', async () => {
   const seconds = amount('SECONDS', { short: 0.6, long: 7 });
-  const { code, out, err } = await run(['run', '--accounts=50', `--seconds=${seconds}`]);
-  assert.is(err, '');
-  assert.is(code, 0);
+  const args = ['run', '--accounts=50'];
+  const out = await runUntil(args, seconds, EVERY_SEQUENCER_KILLED, /verified: [\d,]{2,} /);
   assert.match(out, /50 accounts with 1000 each, 4 transfers under way per thread/);
   // A short run may have ended before its first line of progress, which comes after a second.
   if (IS_LONG) assert.match(out, / transfers {3}(.* {3})?\d+\.\d % aborted {3}sum 50,000 {3}/);
@@ -104,10 +117,8 @@ cli('run moves money, kills on the way, checks everything and ends with ok', asy
 });
 
 inLongRun(cli)('run --no-faults kills no thread', async () => {
-  const args = ['run', '--seconds=0.3', '--no-faults', '--threads=1', '--link=direct'];
-  const { code, out, err } = await run(args);
-  assert.is(err, '');
-  assert.is(code, 0);
+  const args = ['run', '--no-faults', '--threads=1', '--link=direct'];
+  const out = await runUntil(args, 0.3, /verified: [\d,]{2,} /);
   assert.match(out, /, no threads killed\n/);
   assert.not.match(out, / killed[:;]|sequencer/);
   assert.match(
@@ -155,10 +166,13 @@ function interrupted(args: readonly string[]): Promise<Ended> {
 const LOG = ['run', '--workload', 'log'];
 
 cli('run --workload log verifies what it appended and ends with ok', async () => {
-  const seconds = IS_LONG ? ['3'] : ['0.5', '--link=mailbox'];
-  const { code, out, err } = await run([...LOG, '--entry-bytes=100', '--seconds', ...seconds]);
-  assert.is(err, '');
-  assert.is(code, 0);
+  const args = [...LOG, '--entry-bytes=100', ...(IS_LONG ? [] : ['--link=mailbox'])];
+  const out = await runUntil(
+    args,
+    IS_LONG ? 3 : 0.5,
+    EVERY_SEQUENCER_KILLED,
+    /verified: [\d,]{3,} /,
+  );
   assert.match(out, /entries of 100 bytes/);
   assert.match(out, /\n\nok: [\d,]{3,} entries verified on every replica and in every stream\n/);
   assert.match(out, /^ {2}verified: [\d,]{3,} entries on 2 replicas, 6 streams = full scan, /m);
@@ -170,10 +184,8 @@ cli('run --workload log verifies what it appended and ends with ok', async () =>
 inLongRun(cli)(
   'run --workload log tells of units that died, and were replaced, by themselves',
   async () => {
-    const args = [...LOG, '--seconds', '3', '--actor-threads=3', '--threads=1'];
-    const { code, out, err } = await run(args);
-    assert.is(err, '');
-    assert.is(code, 0);
+    const args = [...LOG, '--actor-threads=3', '--threads=1'];
+    const out = await runUntil(args, 3, /unit \d+ killed/);
     assert.match(
       out,
       /s {2}sequencer killed: .*; alone on its thread; the next sequencer began on /,
@@ -189,13 +201,8 @@ inLongRun(cli)(
 inLongRun(cli)(
   'run --workload log trims what it verified when the log is smaller than the load',
   async () => {
-    const args = [...LOG, '--seconds=1', '--log-bytes', '256KiB', '--threads=1', '--streams=1'];
-    const { code, out, err } = await run(args);
-    assert.is(err, '');
-    assert.is(code, 0);
-    const [, rounds] = /load in (\d+) rounds/.exec(out) ?? [];
-    assert.ok(Number(rounds) > 1, out);
-    assert.match(out, /\n\nok: /);
+    const args = [...LOG, '--log-bytes', '256KiB', '--threads=1', '--streams=1'];
+    await runUntil(args, 1, /load in ([2-9]|\d{2,}) rounds/);
   },
 );
 

@@ -80,7 +80,7 @@ export function pointsExperiment<P extends Own>(plan: RowsPlan<P>): Experiment<P
       for (const { peers = {} } of measured) {
         for (const peer of Object.values(peers)) points.add(peer);
       }
-      if (repeats === 1 && seconds < MEASURED_SECONDS_MIN) await points.tryOut(seconds);
+      if (repeats === 1 && seconds < MEASURED_SECONDS_MIN) await points.tryOut(seconds, measured);
       else await points.measure(seconds, repeats);
       for (const row of measured) {
         const trials = points.trialsOf(row);
@@ -138,13 +138,16 @@ class Points {
     return this.#trials.get(keyOf(one));
   }
 
-  async tryOut(seconds: number): Promise<void> {
+  async tryOut(seconds: number, rows: readonly Row[]): Promise<void> {
     for (const [key, { workload, trial }] of this.#points) {
       const run = (long: number): Promise<TrialResult> =>
         workload.run({ ...trial, repeat: 1, seconds: long }, QUICK_WARM_UP_MS);
       let result = await run(seconds);
       // A busy machine may let all of so short a trial pass.
-      const isEmpty = (): boolean => result.figures.count === 0 || result.figures.rate_per_s === 0;
+      const isEmpty = (): boolean =>
+        result.figures.count === 0 ||
+        result.figures.rate_per_s === 0 ||
+        rows.some((row) => keyOf(row) === key && !hasValue(row, result));
       for (let long = 0.1; isEmpty() && long < QUICK_SECONDS_MAX; long *= 4)
         result = await run(long);
       this.#trials.set(key, [result]);
@@ -183,6 +186,12 @@ class Points {
 
 function keyOf({ workload, knobs, rate }: MeasuredPoint): string {
   return JSON.stringify([workload, knobs, rate]);
+}
+
+/** Whether the trial has got far enough for the row, which may count rare events such as deaths. */
+function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResult): boolean {
+  if (figure === undefined) return histogram in trial.histograms;
+  return unit === '%' || trial.figures[figure] > 0;
 }
 
 async function resultOf(row: Row, trials: readonly TrialResult[], points: Points): Promise<Result> {

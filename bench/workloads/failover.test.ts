@@ -8,22 +8,19 @@ import { refusalOf, runTiny } from './testing/tiny-trial.ts';
 const workload = suite('workload of deaths');
 
 async function run(knobs: Readonly<Record<string, KnobValue>>): Promise<TrialResult> {
-  const result = await runTiny(failover, { ...knobs, killEveryMs: 40 }, { seconds: 0.2 });
-  const { timeline = [], figures } = result;
+  const needs = knobs.kill === 'none' ? [] : ['kills'];
+  const result = await runTiny(failover, { ...knobs, killEveryMs: 40 }, { seconds: 0.2, needs });
+  const { timeline = [], figures, seconds } = result;
   const sum = timeline.reduce((all, { operations }) => all + operations, 0);
-  assert.ok(Math.abs(sum - figures.rate_per_s * 0.2) < 1e-6, 'each operation is in one row');
-  assert.equal([timeline.length, timeline[0].ms, timeline[39].ms], [40, 5, 200]);
+  assert.ok(Math.abs(sum - figures.rate_per_s * seconds) < 1e-6, 'each operation is in one row');
+  assert.equal([timeline.length, timeline[0].ms, timeline[39].ms], [200 * seconds, 5, 200]);
   assert.ok(figures.gap_max_ms >= figures.gap_median_ms);
   return result;
 }
 
 for (const kill of someOf(['sequencer', 'unit', 'client'], 1)) {
   workload(`kills a ${kill}, and marks the row`, async () => {
-    let { timeline = [], figures } = await run({ kill });
-    // A machine that is very busy may let all of so short a load pass before the first death.
-    for (let again = 0; again < 5 && figures.kills === 0; again++) {
-      ({ timeline = [], figures } = await run({ kill }));
-    }
+    const { timeline = [], figures } = await run({ kill });
     const events = timeline.flatMap(({ event }) => (event === undefined ? [] : [event]));
     assert.ok(figures.kills >= 1 && events.length >= 1);
     assert.ok(events.every((event) => event === `${kill} killed`));

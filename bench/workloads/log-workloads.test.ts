@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { forLongEnough } from '../../shared-memory/testing/within.ts';
 import { HOLES_AT_ONCE, openFillClient } from './clients/fill-client.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { measureLoad } from './measure-load.ts';
@@ -17,9 +18,13 @@ workloads('appends more than the log holds, since it is trimmed behind', async (
 });
 
 workloads('appends by the clock, with several under way', async () => {
-  const { notes, figures } = await runTiny(append, { window: 8, link: 'mailbox' }, { rate: 200 });
+  const { notes, figures, seconds } = await runTiny(
+    append,
+    { window: 8, link: 'mailbox' },
+    { rate: 200 },
+  );
   assert.match(notes[0], /Measured: append\./);
-  assert.ok(figures.count <= 20, 'no more than planned');
+  assert.ok(figures.count <= 200 * seconds, 'no more than planned');
 });
 
 inLongRun(workloads)(
@@ -63,8 +68,13 @@ workloads('leaves the time out in which holes are made', async () => {
 
 workloads('plays streams, and counts their entries', async () => {
   for (const by of someOf(['playSync', 'readnextSync', 'scan'], 1)) {
-    const { figures } = await runTiny(playback, { entries: 1001, streams: 4, clients: 2, by });
-    assert.ok(figures.rate_per_s * 0.1 >= figures.count, 'there are more entries than playbacks');
+    const knobs = { entries: 1001, streams: 4, clients: 2, by };
+    // There are more entries than playbacks, once one of these has ended in time.
+    await forLongEnough(
+      0.1,
+      (seconds) => runTiny(playback, knobs, { seconds }),
+      ({ figures, seconds }) => Math.round(figures.rate_per_s * seconds) > figures.count,
+    );
   }
 });
 

@@ -35,7 +35,7 @@ for (const [store, isInstalled] of someOf(STORES, 2)) {
 
 workload('reads while another client writes by the clock, several at a time', async () => {
   const knobs = { writeRatio: 0, burst: 10, call: 'promise', writesPerSecond: 1000, keys: 100 };
-  const { figures } = await runTiny(objects, knobs);
+  const { figures } = await runTiny(objects, knobs, { needs: ['writes_per_s'] });
   assert.ok(figures.writes_per_s > 0 && figures.writes_per_s <= 1100, `${figures.writes_per_s}`);
   const taken = await runTiny(objects, { ...knobs, object: 'queue' });
   assert.ok(taken.figures.taken_per_s >= 0);

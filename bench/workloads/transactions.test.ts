@@ -8,9 +8,13 @@ import { transactions } from './transactions.ts';
 const workload = suite('workload of transactions');
 
 workload('counts attempts, and those that were made again', async () => {
-  const { figures } = await runTiny(transactions, { keys: 6, clients: 2, distribution: 'zipf' });
+  const { figures, seconds } = await runTiny(transactions, {
+    keys: 6,
+    clients: 2,
+    distribution: 'zipf',
+  });
   const { attempts_per_s, aborted, aborted_percent, retried, retried_percent } = figures;
-  assert.ok(Math.abs(attempts_per_s * 0.1 - figures.count - aborted) < 1e-6, 'all are counted');
+  assert.ok(Math.abs(attempts_per_s * seconds - figures.count - aborted) < 1e-6, 'all are counted');
   assert.ok(retried <= aborted && retried <= figures.count);
   assert.ok(Math.abs(aborted_percent - (100 * aborted) / (aborted + figures.count)) < 1e-6);
   assert.ok(Math.abs(retried_percent - (100 * retried) / figures.count) < 1e-6);

@@ -4,6 +4,7 @@
  *     const value = await within(1000, 'the reply of the sequencer', reply);
  *     await until('its index comes back', () => tango.stats().attached === 1);
  */
+import { inspect } from 'node:util';
 import { setTimeout } from '../real-time.ts';
 import { Patience } from './patience.ts';
 
@@ -40,5 +41,21 @@ export async function until(what: string, holds: () => boolean | Promise<boolean
     await within(LATEST_MS, what, look());
   } finally {
     isLate = true;
+  }
+}
+
+/**
+ * For work that is given a time, where a test needs an amount: runs it for `seconds`, and then twice as long
+ * each time, until `isEnough`. A result that is wrong has to make `run` throw, so that it is not tried again.
+ */
+export async function forLongEnough<T>(
+  seconds: number,
+  run: (seconds: number) => Promise<T>,
+  isEnough: (result: T) => boolean,
+): Promise<T> {
+  for (let time = seconds; ; time *= 2) {
+    const result = await run(time);
+    if (isEnough(result)) return result;
+    if (time * 1000 >= LATEST_MS) throw new Error(`too little in ${time} s: ${inspect(result)}`);
   }
 }

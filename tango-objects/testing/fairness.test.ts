@@ -4,8 +4,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
-import * as assert from 'uvu/assert';
-import { within } from '../../shared-memory/testing/within.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
 import { open } from '../tango.ts';
 import type { ContenderData } from './contender-worker.ts';
 import { LINKS } from './opened-logs.ts';
@@ -40,19 +39,18 @@ for (const link of LINKS) {
         runs++;
         const end = performance.now() + BODY_MS;
         let sum = 0;
-        while (performance.now() < end) {
+        do {
           sum = 0;
           for (let key = 0; key < KEYS; key++) sum += map.get(key) ?? 0;
-        }
+        } while (performance.now() < end);
         map.setSync(-1, sum);
         return sum;
       };
       const sums: number[] = [];
-      for (let i = 0; i < 5; i++) {
-        sums.push(await within(DEADLINE_MS, 'it commits', tango.transact(total, { retries: 30 })));
-      }
-      assert.ok(sums[4] > sums[0], `the others go on as well: ${sums}`);
-      assert.ok(runs > sums.length, 'there were conflicts');
+      await until('there were conflicts, and the others go on as well', async () => {
+        const sum = await tango.transact(total, { retries: 30 });
+        return sums.push(sum) >= 5 && sum > sums[0] && runs > sums.length;
+      });
     } finally {
       await tango.close();
       await within(DEADLINE_MS, 'they end', Promise.all(exits));

@@ -200,19 +200,4 @@ seeds('a failure carries the reason and the trace', () => {
   assert.unreachable();
 });
 
-seeds('stops beginning seeds when the budget is spent', () => {
-  const busyMs = 2;
-  const report = withSeed(undefined, () =>
-    run({
-      count: 1_000_000,
-      budgetMs: 20,
-      run: () => {
-        const end = performance.now() + busyMs;
-        while (performance.now() < end);
-      },
-    }),
-  );
-  assert.ok(report.seeds >= 1 && report.seeds <= 10 + 1);
-});
-
 seeds.run();

@@ -36,8 +36,6 @@ export interface SeedOptions extends SeedRun {
   readonly from?: number;
   /** How many seeds. */
   readonly count: number;
-  /** No further seed is begun after this many milliseconds of real time. */
-  readonly budgetMs?: number;
 }
 
 /** A seed that did not fail. */
@@ -88,9 +86,8 @@ export function runSeeds(options: SeedOptions): SeedReport {
   const report = new SeedReport(options.name, chosen !== undefined);
   const from = chosen === undefined ? (options.from ?? 1) : Number(chosen);
   const end = chosen === undefined ? from + options.count : from + 1;
-  const deadline = performance.now() + (options.budgetMs ?? Number.POSITIVE_INFINITY);
   const how = report.single ? { traceLines: TRACE_LINES_OF_ONE, ...options } : options;
-  for (let seed = from; seed < end && performance.now() < deadline; seed++) {
+  for (let seed = from; seed < end; seed++) {
     const { marks, worlds } = runSeed(seed, how);
     report.seeds += 1;
     if (marks !== undefined) report.add(marks);

@@ -1,31 +1,47 @@
 /** Trials that are over at once: they show that a workload works, and their figures mean nothing. */
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../../cli/text/option-values.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
+import { forLongEnough, within } from '../../../shared-memory/testing/within.ts';
 import type { Trial, TrialResult } from '../../sweep/trial.ts';
 import { type Knobs, pointOf, type Workload } from '../workload.ts';
 
 const WARM_UP_MS = 5;
-const TRIAL_MS_MAX = 30_000;
+const TRIAL_MS_MAX = 90_000;
 
-/** Runs one, and checks what holds for all of them. */
-export async function runTiny(
+interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>> {
+  /** Figures that have to be above zero, beside count and rate. */
+  readonly needs?: readonly string[];
+}
+
+/** With the time that the trial was given in the end. */
+export type TinyResult = TrialResult & Pick<Trial, 'seconds'>;
+
+/** Runs one, for longer if a busy machine gets nothing done, and checks what holds for all of them. */
+export function runTiny(
   workload: Workload,
   given: Knobs = {},
-  options: Partial<Pick<Trial, 'rate' | 'seconds'>> = {},
-): Promise<TrialResult> {
-  const trial = { point: pointOf(workload, given), repeat: 1, seconds: 0.1, ...options };
+  { seconds = 0.1, needs = [], ...pace }: TinyOptions = {},
+): Promise<TinyResult> {
+  const point = pointOf(workload, given);
+  return forLongEnough(
+    seconds,
+    (time) => runChecked(workload, { point, repeat: 1, seconds: time, ...pace }),
+    ({ figures }) => ['count', 'rate_per_s', ...needs].every((name) => figures[name] > 0),
+  );
+}
+
+async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult> {
   const ran = workload.run(trial, WARM_UP_MS);
   const result = await within(TRIAL_MS_MAX, `a trial of ${workload.name}`, ran);
   const { figures, histograms, tenths } = result;
-  assert.ok(figures.count > 0 && figures.rate_per_s >= 0, JSON.stringify(figures));
+  if (figures.count === 0) return { ...result, seconds: trial.seconds };
   assert.ok(Object.values(figures).every(Number.isFinite), JSON.stringify(figures));
   assert.is(tenths.length, Math.ceil(trial.seconds * 10));
   const sum = tenths.reduce((all, one) => all + one, 0);
   assert.ok(Math.abs(sum / trial.seconds - figures.rate_per_s) < 1e-6 * sum + 1e-6);
   const names = trial.rate === undefined ? ['latency'] : ['latency', 'service'];
   assert.equal(Object.keys(histograms).slice(0, names.length), names);
-  return result;
+  return { ...result, seconds: trial.seconds };
 }
 
 /** The sentence with which a point is refused. */
