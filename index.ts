@@ -74,8 +74,11 @@ export {
   TangoJobs,
   type WorkOptions,
 } from './tango-objects/jobs/tango-jobs.ts';
+export type { IndexRangeOptions, RangeIterator, RangeOptions } from './tango-objects/key-range.ts';
 export type { LockHold, LockHolder } from './tango-objects/lock-hold.ts';
 export type {
+  ExpiryOptions,
+  IndexDefinition,
   IndexFunction,
   IndexName,
   LogMapOptions,
@@ -112,4 +115,4 @@ export { TangoMap } from './tango-objects/tango-map.ts';
 export { TangoQueue } from './tango-objects/tango-queue.ts';
 export { TangoRegister } from './tango-objects/tango-register.ts';
 export { TangoSet } from './tango-objects/tango-set.ts';
-export { type RangeOptions, TangoSortedMap } from './tango-objects/tango-sorted-map.ts';
+export { TangoSortedMap } from './tango-objects/tango-sorted-map.ts';

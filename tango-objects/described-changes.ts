@@ -1,10 +1,18 @@
 /** What feeds tell of the changes of each kind of object: `tango.changes<MapChange<string, User>>()`. */
+import type { RangeOptions } from './key-range.ts';
 
 /** Conditional changes are told as they were asked for, whether or not the condition held. */
 export type MapChange<K = unknown, V = unknown> =
-  | { readonly set: K; readonly value: V; readonly ifAbsent?: true }
-  | { readonly set: K; readonly value: V; readonly ifVersion: number | undefined }
-  | { readonly delete: K }
+  | { readonly set: K; readonly value: V; readonly ifAbsent?: true; readonly expiresAt?: number }
+  | {
+      readonly set: K;
+      readonly value: V;
+      readonly ifVersion: number | undefined;
+      readonly expiresAt?: number;
+    }
+  | { readonly touch: K; readonly expiresAt: number }
+  | { readonly delete: K; readonly expired?: true }
+  | { readonly clearRange: RangeOptions<K> }
   | { readonly clear: true };
 
 export type SetChange<T = unknown> =

@@ -1,8 +1,6 @@
 /** What the views of objects are kept in: a Map of any size. */
-import { HashTable } from './hash-table.ts';
+import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** A Map would have to grow at 2^18 entries, which takes ten milliseconds. */
-const MAP_MAX = 190_000;
 /** With this many times fewer entries, they are all in the Map again. */
 const SHRUNK = 8;
 /** The version of entries that were set without one. */

@@ -1,28 +1,31 @@
 /** A hash table of any size that never stops its thread to grow. */
+import { EntryChunks, HOLE } from './entry-chunks.ts';
+import { type Cursor, NEVER } from './versioned-entries.ts';
 
-const CHUNK_BITS = 11;
-const CHUNK = 2 ** CHUNK_BITS;
-const IN_CHUNK = CHUNK - 1;
-/** How many words an entry has in its chunk. */
-const ITEM_WORDS = 3;
+/** A Map would have to grow at 2^18 entries, which takes ten milliseconds. */
+export const MAP_MAX = 190_000;
 /** A Map of a million keys takes 80 ms to double; one of so many that share them, less than a millisecond. */
 const SHARDS = 256;
+/** So few holes are not worth a pass. */
+const HOLES_MAX = 64;
 /** How many entries are looked at with each change while the table is compacted. */
 const COMPACTED_AT_ONCE = 4;
-/** Marks where an entry was. */
-const HOLE: unknown = Symbol('hole');
 
 /**
- * Keys are primitives, equal as in a Map. Iteration is in the order in which they were first set, and the
- * table must not be changed meanwhile.
+ * Keys are primitives, equal as in a Map, and in the order in which they were first set.
  *
- *   shards    key ─▶ number of its entry
- *   entries   key · value · version, in chunks, in order; with holes, of which there are never more than
- *             entries for long
+ *   first, shards   key ─▶ number of its entry
+ *   entries         key · value · version · deadline, in order; with holes, of which there are never more
+ *                   than entries for long
  */
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
-  readonly #shards = Array.from({ length: SHARDS }, () => new Map<K, number>());
-  readonly #items: unknown[][] = [];
+  /** While there is this list, each change adds the step that takes it back, and no entry moves. */
+  undo: (() => void)[] | undefined;
+  readonly #firstMax: number;
+  readonly #first = new Map<K, number>();
+  /** undefined: all keys are in the first Map. */
+  #shards: Map<K, number>[] | undefined;
+  readonly #entries = new EntryChunks<K, V>();
   /** Below this there are only holes. */
   #start = 0;
   /** How many entries and holes there are. */
@@ -31,6 +34,11 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   /** While the table is compacted: what was below `#from` is now below `#to`. undefined: it is not. */
   #from: number | undefined;
   #to = 0;
+
+  /** `firstMax`: so many keys are in one Map, which is the fastest to read. */
+  constructor(firstMax = 0) {
+    this.#firstMax = firstMax;
+  }
 
   get size(): number {
     return this.#size;
@@ -41,97 +49,130 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#end;
   }
 
+  /** This, deadline() and due(): see VersionedEntries. */
+  get earliest(): number {
+    return this.#size === 0 ? NEVER : this.#entries.earliest;
+  }
+
   has(key: K): boolean {
-    return this.#shardOf(key).has(key);
+    return this.#find(key) !== undefined;
   }
 
   get(key: K): V | undefined {
-    return this.#word(key, 1) as V | undefined;
+    const entry = this.#shards === undefined ? this.#first.get(key) : this.#find(key);
+    return entry === undefined ? undefined : this.#entries.value(entry);
   }
 
   /** The version that was set with the value; undefined: the key is absent. */
   version(key: K): number | undefined {
-    return this.#word(key, 2) as number | undefined;
+    const entry = this.#find(key);
+    return entry === undefined ? undefined : this.#entries.version(entry);
   }
 
-  set(key: K, value: V, version: number): void {
-    const shard = this.#shardOf(key);
-    const entry = shard.get(key);
-    if (entry !== undefined) {
-      const items = this.#items[entry >> CHUNK_BITS];
-      const at = ITEM_WORDS * (entry & IN_CHUNK);
-      items[at + 1] = value;
-      items[at + 2] = version;
-      return;
-    }
-    const chunk = this.#end >> CHUNK_BITS;
-    if (chunk === this.#items.length) this.#items.push([]);
-    // As a Map keeps -0.
-    this.#items[chunk].push(key === 0 ? 0 : key, value, version);
-    shard.set(key, this.#end++);
-    this.#size++;
-    this.#compact();
+  deadline(key: K): number {
+    const entry = this.#find(key);
+    return entry === undefined ? NEVER : this.#entries.deadline(entry);
+  }
+
+  due(now: number, max: number): K[] {
+    return this.#entries.due(now, max);
+  }
+
+  set(key: K, value: V, version: number, deadline = NEVER): void {
+    const entry = this.#shards === undefined ? this.#first.get(key) : this.#find(key);
+    if (entry === undefined) return this.#add(key, value, version, deadline);
+    this.undo?.push(this.#restorer(entry));
+    this.#entries.change(entry, value, version, deadline);
   }
 
   delete(key: K): boolean {
-    const shard = this.#shardOf(key);
-    const entry = shard.get(key);
+    const entry = this.#find(key);
     if (entry === undefined) return false;
-    shard.delete(key);
-    this.#clear(entry);
-    this.#size--;
-    while (this.#start < this.#end && this.#keyOf(this.#start) === HOLE) this.#start++;
+    this.undo?.push(this.#restorer(entry));
+    this.#remove(key, entry);
+    while (this.#start < this.#end && this.#entries.key(this.#start) === HOLE) this.#start++;
     this.#compact();
     return true;
   }
 
+  /** Over the entries as they are now, with what `keyOf` makes of their keys. */
+  cursor<T>(keyOf: (key: K) => T): Cursor<T, V> {
+    return this.#entries.cursor(this.#start, this.#end, keyOf);
+  }
+
+  /** The table must not be changed meanwhile. */
   *[Symbol.iterator](): IterableIterator<[key: K, value: V, version: number]> {
-    const first = this.#start >> CHUNK_BITS;
-    for (let chunk = first; chunk < this.#items.length; chunk++) {
-      const items = this.#items[chunk];
-      let at = chunk === first ? ITEM_WORDS * (this.#start & IN_CHUNK) : 0;
-      for (; at < items.length; at += ITEM_WORDS) {
-        if (items[at] === HOLE) continue;
-        yield [items[at] as K, items[at + 1] as V, items[at + 2] as number];
-      }
+    const entries = this.#entries;
+    for (let entry = this.#start; entry < this.#end; entry++) {
+      const key = entries.key(entry);
+      if (key !== HOLE) yield [key, entries.value(entry), entries.version(entry)];
     }
   }
 
+  #find(key: K): number | undefined {
+    return this.#shards?.[shardOf(key)].get(key) ?? this.#first.get(key);
+  }
+
+  #add(key: K, value: V, version: number, deadline: number): void {
+    const entry = this.#end++;
+    // As a Map keeps -0.
+    this.#entries.put(entry, (key === 0 ? 0 : key) as K, value, version, deadline);
+    this.#file(key, entry);
+    this.undo?.push(() => this.#remove(key, --this.#end));
+    this.#compact();
+  }
+
+  #file(key: K, entry: number): void {
+    const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
+    map.set(key, entry);
+    this.#size++;
+  }
+
   #shardOf(key: K): Map<K, number> {
+    this.#shards ??= Array.from({ length: SHARDS }, () => new Map());
     return this.#shards[shardOf(key)];
   }
 
-  #word(key: K, word: number): unknown {
-    const entry = this.#shardOf(key).get(key);
-    if (entry === undefined) return undefined;
-    return this.#items[entry >> CHUNK_BITS][ITEM_WORDS * (entry & IN_CHUNK) + word];
+  #remove(key: K, entry: number): void {
+    if (!this.#first.delete(key)) this.#shardOf(key).delete(key);
+    this.#entries.erase(entry);
+    this.#size--;
+    // Not at the very limit, where the next key would need them again.
+    if (this.#size === this.#first.size && this.#size < this.#firstMax / 2)
+      this.#shards = undefined;
   }
 
-  #keyOf(entry: number): unknown {
-    return this.#items[entry >> CHUNK_BITS][ITEM_WORDS * (entry & IN_CHUNK)];
-  }
-
-  #clear(entry: number): void {
-    const items = this.#items[entry >> CHUNK_BITS];
-    const at = ITEM_WORDS * (entry & IN_CHUNK);
-    items[at] = HOLE;
-    items[at + 1] = undefined;
+  /** The step that makes the entry again what it is now. */
+  #restorer(entry: number): () => void {
+    const entries = this.#entries;
+    const key = entries.key(entry);
+    const value = entries.value(entry);
+    const version = entries.version(entry);
+    const deadline = entries.deadline(entry);
+    return () => {
+      if (entries.key(entry) === HOLE) this.#file(key, entry);
+      entries.put(entry, key, value, version, deadline);
+      this.#start = Math.min(this.#start, entry);
+    };
   }
 
   /** Takes a few steps of a pass that leaves no holes except those made meanwhile. */
   #compact(): void {
+    if (this.undo !== undefined) return;
     if (this.#from === undefined) {
-      if (this.#end - this.#size <= Math.max(CHUNK, this.#size)) return;
-      this.#from = this.#to = 0;
+      if (this.#end - this.#size <= Math.max(HOLES_MAX, this.#size)) return;
+      this.#from = this.#start;
+      this.#to = 0;
     }
     for (let i = 0; i < COMPACTED_AT_ONCE; i++) {
       if (this.#from === this.#end) {
         this.#from = undefined;
-        this.#truncate(this.#to);
-        return;
+        this.#end = this.#to;
+        this.#start = Math.min(this.#start, this.#end);
+        return this.#entries.truncate(this.#end);
       }
       const entry = this.#from++;
-      if (this.#keyOf(entry) !== HOLE) this.#move(entry, this.#to++);
+      if (this.#entries.key(entry) !== HOLE) this.#move(entry, this.#to++);
     }
   }
 
@@ -139,23 +180,11 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #move(from: number, to: number): void {
     if (from === to) return;
     this.#start = Math.min(this.#start, to);
-    const items = this.#items[from >> CHUNK_BITS];
-    const toItems = this.#items[to >> CHUNK_BITS];
-    const at = ITEM_WORDS * (from & IN_CHUNK);
-    const toAt = ITEM_WORDS * (to & IN_CHUNK);
-    for (let i = 0; i < ITEM_WORDS; i++) toItems[toAt + i] = items[at + i];
-    const key = items[at] as K;
-    this.#shardOf(key).set(key, to);
-    this.#clear(from);
-  }
-
-  /** Releases what is at `end` or above: nothing is there. */
-  #truncate(end: number): void {
-    this.#end = end;
-    this.#start = Math.min(this.#start, end);
-    this.#items.length = (end + IN_CHUNK) >> CHUNK_BITS;
-    const last = end & IN_CHUNK;
-    if (last > 0) this.#items[end >> CHUNK_BITS].length = ITEM_WORDS * last;
+    const entries = this.#entries;
+    const key = entries.key(from);
+    entries.put(to, key, entries.value(from), entries.version(from), entries.deadline(from));
+    entries.erase(from);
+    (this.#first.has(key) ? this.#first : this.#shardOf(key)).set(key, to);
   }
 }
 

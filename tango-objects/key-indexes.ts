@@ -2,37 +2,21 @@
  * Secondary indexes of a map: they find keys by what functions return for their values. They exist only in
  * the view, are rebuilt from its entries, and follow every change, including those on trial.
  */
-import { TangoError } from '../actors/tango-error.ts';
-import { invalid, show } from '../runtime/log/arguments.ts';
+import { invalid } from '../runtime/log/arguments.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
-import { encodeKey, type ObjectKey } from '../runtime/objects/values/object-key.ts';
 import { GrowingMap } from './growing-map.ts';
 import { type KeyId, keyIdOf } from './keyed-map.ts';
-import type { IndexFunction } from './map-options.ts';
+import { type Filed, type KeyOrder, MapIndex, placesOf } from './map-index.ts';
+import type { IndexDefinition } from './map-options.ts';
+import type { VersionedEntries } from './versioned-entries.ts';
 
-/** What the function threw. */
-interface Failure {
-  readonly cause: unknown;
-}
-
-interface Filed<K> {
-  readonly key: K;
-  /** The position among the keys, in the order in which they were first set. */
-  readonly order: number;
-  /** For each index, what its function returned; undefined: the index does not have the key. */
-  readonly places: readonly (ObjectKey | Failure | undefined)[];
-}
-
-/** Where an index has the keys for which its function threw. No other place is empty. */
-const FAILED = '';
-
-type Index<K> = GrowingMap<ObjectKey, GrowingMap<KeyId, Filed<K>>>;
-
+/** Each change is made here, and taken back here, AFTER that was done in the entries. */
 export class KeyIndexes<K, V> {
   readonly #names: readonly string[];
-  readonly #functions: readonly IndexFunction<K, V>[];
-  readonly #compare: ((one: K, other: K) => number) | undefined;
-  #indexes: readonly Index<K>[] = [];
+  readonly #definitions: readonly IndexDefinition<K, V>[];
+  readonly #entries: VersionedEntries<K, unknown>;
+  readonly #order: KeyOrder<K>;
+  #indexes: readonly MapIndex<K>[] = [];
   #filed = new GrowingMap<KeyId, Filed<K>>();
   #nextOrder = 0;
   /** Undoes the changes made on trial, the last one first; undefined: nothing is on trial. */
@@ -40,12 +24,17 @@ export class KeyIndexes<K, V> {
 
   /** `compare`: the order of keys; undefined: the order in which they were first set. */
   constructor(
-    functions: Readonly<Record<string, IndexFunction<K, V>>>,
+    definitions: Readonly<Record<string, IndexDefinition<K, V>>>,
+    entries: VersionedEntries<K, unknown>,
     compare?: (one: K, other: K) => number,
   ) {
-    this.#names = Object.keys(functions);
-    this.#functions = Object.values(functions);
-    this.#compare = compare;
+    this.#names = Object.keys(definitions);
+    this.#definitions = Object.values(definitions);
+    this.#entries = entries;
+    this.#order =
+      compare === undefined
+        ? (one, other) => one.order - other.order
+        : (one, other) => compare(one.key, other.key);
     this.clear();
   }
 
@@ -53,15 +42,14 @@ export class KeyIndexes<K, V> {
   set(key: K, value: () => V): void {
     const id = keyIdOf(key);
     const known = this.#filed.get(id);
-    const places = this.#functions.map((one) => {
-      try {
-        const found = one(value(), key);
-        return found === undefined ? undefined : encodeKey(found);
-      } catch (error) {
-        return { cause: error };
-      }
-    });
+    const places = this.#definitions.map((one) => placesOf(one, key, value));
     this.#put(id, { key: known?.key ?? key, order: known?.order ?? this.#nextOrder++, places });
+  }
+
+  /** The key has another deadline. */
+  touch(key: K): void {
+    const id = keyIdOf(key);
+    this.#put(id, this.#filed.get(id));
   }
 
   delete(key: K): void {
@@ -71,7 +59,7 @@ export class KeyIndexes<K, V> {
   clear(): void {
     const before = this.#indexes;
     const filed = this.#filed;
-    this.#indexes = this.#names.map(() => new GrowingMap());
+    this.#indexes = this.#names.map((name, i) => new MapIndex(name, i, this.#order, this.#entries));
     this.#filed = new GrowingMap();
     this.#undo?.push(() => {
       this.#indexes = before;
@@ -79,23 +67,14 @@ export class KeyIndexes<K, V> {
     });
   }
 
-  /** In order. Throws ERR_INVALID_ARGUMENT without such an index, or if its function threw for some key. */
-  find(name: string, value: unknown): K[] {
+  /** Throws ERR_INVALID_ARGUMENT without such an index. */
+  named(name: string): MapIndex<K> {
     const i = this.#names.indexOf(name);
     if (i < 0) {
       const known = this.#names.length === 0 ? ' (there are none)' : `: ${this.#names.join(', ')}`;
       throw invalid('index', name, `an index that the map was opened with${known}`);
     }
-    for (const [, { key, places }] of this.#indexes[i].get(FAILED) ?? []) {
-      const text = `the function of an index threw an error: index=${name}, key=${show(key)}`;
-      throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause: (places[i] as Failure).cause });
-    }
-    if (value === undefined) return [];
-    const found = Array.from(this.#indexes[i].get(encodeKey(value)) ?? [], ([, filed]) => filed);
-    const compare = this.#compare;
-    if (compare === undefined) found.sort((one, other) => one.order - other.order);
-    else found.sort((one, other) => compare(one.key, other.key));
-    return found.map(({ key }) => key);
+    return this.#indexes[i];
   }
 
   /** What follows is on trial until the returned function, which must be called only once, takes it back. */
@@ -121,24 +100,12 @@ export class KeyIndexes<K, V> {
   /** undefined: removes the key. */
   #put(id: KeyId, filed: Filed<K> | undefined): void {
     const before = this.#filed.get(id);
-    for (const [i, index] of this.#indexes.entries()) {
-      const from = placeIn(i, before);
-      const there = from === undefined ? undefined : index.get(from);
-      there?.delete(id);
-      if (from !== undefined && there?.size === 0) index.delete(from);
-      const to = placeIn(i, filed);
-      if (to === undefined || filed === undefined) continue;
-      const others = index.get(to) ?? new GrowingMap();
-      if (others.size === 0) index.set(to, others);
-      others.set(id, filed);
+    for (const index of this.#indexes) {
+      if (before !== undefined) index.remove(id, before);
+      if (filed !== undefined) index.add(id, filed);
     }
     if (filed === undefined) this.#filed.delete(id);
     else this.#filed.set(id, filed);
     this.#undo?.push(() => this.#put(id, before));
   }
-}
-
-function placeIn<K>(index: number, filed: Filed<K> | undefined): ObjectKey | undefined {
-  const place = filed?.places[index];
-  return typeof place === 'object' ? FAILED : place;
 }

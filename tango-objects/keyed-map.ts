@@ -1,9 +1,9 @@
 /** What replicated maps and sets are kept in: equal values are equal keys, and changes can be on trial. */
-import type { Undo } from '../runtime/objects/base/trials.ts';
+import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { decodeKey, encodeKey } from '../runtime/objects/values/object-key.ts';
 import { GrowingMap } from './growing-map.ts';
-import { type Layered, MapCell, undoOf } from './layered-map.ts';
-import type { FrozenEntries, VersionedEntries } from './versioned-entries.ts';
+import { HashTable, MAP_MAX } from './hash-table.ts';
+import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The key, or its encoding behind a character that no other text begins with. Equal for equal keys. */
 export type KeyId = unknown;
@@ -24,67 +24,82 @@ function isEncoded(id: KeyId): boolean {
  * apart from encoding such a key. Iteration is in the order in which keys were first set.
  */
 export class KeyedMap<K, V> implements VersionedEntries<K, V> {
-  #entries = new MapCell<KeyId, V>();
+  #entries = new HashTable<KeyId, V>(MAP_MAX);
   /** Keys that are encoded, so that most need not be decoded. undefined: there was none. */
   #keys: GrowingMap<KeyId, K> | undefined;
 
   get size(): number {
-    return this.#entries.map.size;
+    return this.#entries.size;
+  }
+
+  get earliest(): number {
+    return this.#entries.earliest;
   }
 
   has(key: K): boolean {
-    return this.#entries.map.has(keyIdOf(key));
+    return this.#entries.has(keyIdOf(key));
   }
 
   get(key: K): V | undefined {
-    return this.#entries.map.get(keyIdOf(key));
+    // Here and in set(), the usual keys save a call.
+    const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
+    return this.#entries.get(isId ? key : keyIdOf(key));
   }
 
   version(key: K): number | undefined {
-    return this.#entries.map.version(keyIdOf(key));
+    return this.#entries.version(keyIdOf(key));
   }
 
-  set(key: K, value: V, version?: number): void {
-    const id = keyIdOf(key);
+  deadline(key: K): number {
+    return this.#entries.deadline(keyIdOf(key));
+  }
+
+  due(now: number, max: number): K[] {
+    return this.#entries.due(now, max).map((id) => this.#keyOf(id));
+  }
+
+  set(key: K, value: V, version = 0, deadline?: number): void {
+    const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
+    const id = isId ? key : keyIdOf(key);
     if (id !== key && isEncoded(id)) {
       this.#keys ??= new GrowingMap();
       if (!this.#keys.has(id)) this.#keys.set(id, key);
     }
-    this.#entries.map.set(id, value, version);
+    this.#entries.set(id, value, version, deadline);
   }
 
   delete(key: K): boolean {
     const id = keyIdOf(key);
     this.#keys?.delete(id);
-    return this.#entries.map.delete(id);
+    return this.#entries.delete(id);
   }
 
   clear(): void {
-    this.#entries.map.clear();
-    this.#keys?.clear();
-  }
-
-  [Symbol.iterator](): IterableIterator<[K, V]> {
-    const entries = this.#entries.map;
-    // If no keys are encoded, the ids are the keys.
-    if (this.#keys === undefined) return (entries as Layered<K, V>)[Symbol.iterator]();
-    const keyOf = (id: KeyId): K => this.#keyOf(id);
-    return (function* () {
-      for (const [id, value] of entries) yield [keyOf(id), value] satisfies [K, V];
-    })();
+    const before = this.#entries;
+    this.#entries = new HashTable(MAP_MAX);
+    this.#entries.undo = before.undo;
+    this.#keys = undefined;
+    before.undo?.push(() => {
+      this.#entries = before;
+    });
   }
 
   tryOut(): Undo {
-    return undoOf(this.#entries.tryOut());
+    const outer = this.#entries.undo;
+    const steps = outer ?? [];
+    const first = steps.length;
+    this.#entries.undo = steps;
+    const end = (): void => {
+      this.#entries.undo = outer;
+    };
+    return nestable(() => {
+      while (steps.length > first) steps.pop()?.();
+      end();
+    }, end);
   }
 
-  freeze(): Required<FrozenEntries<K, V>> {
-    const { map, thaw } = this.#entries.freeze();
-    const keyOf = (id: KeyId): K => this.#keyOf(id);
-    const entries = function* (): Iterator<readonly [K, V, number]> {
-      for (const [id, value, version] of map.versioned()) yield [keyOf(id), value, version];
-    };
-    return { entries: { [Symbol.iterator]: entries }, thaw };
+  cursor(): Cursor<K, V> {
+    return this.#entries.cursor((id) => this.#keyOf(id));
   }
 
   fresh(): KeyedMap<K, V> {
@@ -96,7 +111,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     this.#keys = other.#keys;
   }
 
-  /** A key that was deleted may still be in a checkpoint that is written, or come back after a trial. */
+  /** A key that was deleted may still be ahead of a cursor, or come back after a trial. */
   #keyOf(id: KeyId): K {
     if (!isEncoded(id)) return id as K;
     return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);

@@ -2,6 +2,7 @@
 import { invalid } from '../runtime/log/arguments.ts';
 import { ON_TRIAL } from '../runtime/objects/records/log-reference.ts';
 import type { MapChange } from './described-changes.ts';
+import type { KeyRange } from './key-range.ts';
 
 /** What a change does. */
 export const SET = 0;
@@ -10,6 +11,12 @@ export const SET_IF_VERSION = 2;
 export const DELETE = 3;
 export const CLEAR = 4;
 export const RELOCATE = 5;
+export const SET_UNTIL = 6;
+export const SET_IF_ABSENT_UNTIL = 7;
+export const SET_IF_VERSION_UNTIL = 8;
+export const TOUCH = 9;
+export const EXPIRE = 10;
+export const CLEAR_RANGE = 11;
 
 /** Lists, not objects with named fields: they are encoded and decoded several times faster. */
 export type Operation<K> =
@@ -17,7 +24,24 @@ export type Operation<K> =
   | readonly [typeof SET_IF_VERSION, key: K, value: Kept, version: number | undefined]
   | readonly [typeof DELETE, key: K]
   | readonly [typeof CLEAR]
-  | Relocate<K>;
+  | Relocate<K>
+  | readonly [typeof SET_UNTIL | typeof SET_IF_ABSENT_UNTIL, key: K, value: Kept, deadline: number]
+  | readonly [
+      typeof SET_IF_VERSION_UNTIL,
+      key: K,
+      value: Kept,
+      version: number | undefined,
+      deadline: number,
+    ]
+  | readonly [typeof TOUCH, key: K, deadline: number]
+  | Expire<K>
+  | ClearRange;
+
+/** Deletes the key if it still has this deadline. `sweeper`: the writer, if no read has asked for it. */
+type Expire<K> = readonly [typeof EXPIRE, key: K, deadline: number, sweeper?: number | undefined];
+
+/** `now`: the caller's time, since offset and limit do not count what is due. */
+export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: number];
 
 /** A map that keeps places finds the value here as well, instead of at the place that the numbers name. */
 export type Relocate<K> = readonly [
@@ -36,13 +60,32 @@ export type Relocate<K> = readonly [
 export type Kept = unknown;
 
 /** For change feeds. */
-export function describeOperation([kind, key, value, version]: Operation<unknown>): MapChange {
-  if (kind === CLEAR) return { clear: true };
-  if (kind === DELETE) return { delete: key };
-  if (kind === SET) return { set: key, value };
-  return kind === SET_IF_ABSENT
-    ? { set: key, value, ifAbsent: true }
-    : { set: key, value, ifVersion: version };
+export function describeOperation(operation: Operation<unknown>): MapChange {
+  const [, key, value] = operation;
+  switch (operation[0]) {
+    case CLEAR:
+      return { clear: true };
+    case CLEAR_RANGE:
+      return { clearRange: operation[1] };
+    case DELETE:
+      return { delete: key };
+    case EXPIRE:
+      return { delete: key, expired: true };
+    case TOUCH:
+      return { touch: key, expiresAt: operation[2] };
+    case SET_UNTIL:
+      return { set: key, value, expiresAt: operation[3] };
+    case SET_IF_ABSENT:
+      return { set: key, value, ifAbsent: true };
+    case SET_IF_ABSENT_UNTIL:
+      return { set: key, value, ifAbsent: true, expiresAt: operation[3] };
+    case SET_IF_VERSION:
+      return { set: key, value, ifVersion: operation[3] };
+    case SET_IF_VERSION_UNTIL:
+      return { set: key, value, ifVersion: operation[3], expiresAt: operation[4] };
+    default:
+      return { set: key, value };
+  }
 }
 
 /** Throws ERR_INVALID_ARGUMENT for a version that versionOf() cannot have returned for a key in the log. */

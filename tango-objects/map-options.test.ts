@@ -4,6 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../actors/tango-error.ts';
 import { KeyIndexes } from './key-indexes.ts';
+import { KeyedMap } from './keyed-map.ts';
 import type { MapOptions } from './map-options.ts';
 import { codeOf, OpenedLogs } from './testing/opened-logs.ts';
 
@@ -279,7 +280,7 @@ options('an index holds what a look at every entry would find, on trial and afte
   };
   fc.assert(
     fc.property(steps, (done) => {
-      const indexes = new KeyIndexes<{ key: number }, number>({ of });
+      const indexes = new KeyIndexes<{ key: number }, number>({ of }, new KeyedMap());
       let plain = new Map<number, number>();
       let kept = plain;
       let undo: (() => void) | undefined;
@@ -304,7 +305,7 @@ options('an index holds what a look at every entry would find, on trial and afte
         const entries = [...plain];
         for (const one of [0, 1, 2]) {
           const expected = one === 0 ? [] : entries.filter(([, value]) => value === one);
-          const find = (): unknown => indexes.find('of', one === 0 ? undefined : one);
+          const find = (): unknown => indexes.named('of').find(one === 0 ? undefined : one);
           if (entries.some(([, value]) => value === 3)) assert.throws(find, /index=of/);
           else
             assert.equal(

@@ -1,4 +1,4 @@
-/** What maps are opened with. */
+/** What maps are opened with, and their keys are set with. */
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../runtime/log/durability.ts';
 
@@ -7,6 +7,17 @@ import { checkDurability, type ObjectOptions } from '../runtime/log/durability.t
  * nothing.
  */
 export type IndexFunction<K, V> = (value: V, key: K) => unknown;
+
+/** With `each`, an entry is found by each of the values returned; undefined or null: by none. */
+export type IndexDefinition<K, V> =
+  | IndexFunction<K, V>
+  | { readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined };
+
+/** For the calls that set a key. */
+export interface ExpiryOptions {
+  /** In how many milliseconds the entry expires, above 0; default: never. */
+  readonly ttlMs?: number | undefined;
+}
 
 /** Stores values as bytes in the application's own format, which has to be the same in all threads. */
 export interface ValueCodec<V> {
@@ -19,7 +30,7 @@ export interface ValueCodec<V> {
 export interface MapOptions<K = unknown, V = unknown, I extends string = string>
   extends ObjectOptions {
   /** By name. They belong to this thread: others may have different ones, or none. */
-  readonly indexes?: Readonly<Record<I, IndexFunction<K, V>>> | undefined;
+  readonly indexes?: Readonly<Record<I, IndexDefinition<K, V>>> | undefined;
   /** Default: any plain data, and what structured clone supports. */
   readonly codec?: ValueCodec<V> | undefined;
   /**
@@ -51,8 +62,10 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
       throw invalid('indexes', indexes, 'functions by name');
     }
     for (const [name, one] of Object.entries(indexes)) {
-      if (typeof one !== 'function')
-        throw invalid(`indexes.${name}`, one, 'a function of the value');
+      if (typeof one === 'function') continue;
+      if (typeof one?.each !== 'function')
+        throw invalid(`indexes.${name}`, one, 'a function of the value, or { each: function }');
+      checkKeys(`indexes.${name}`, one, ['each']);
     }
   }
   if (codec !== undefined) {
@@ -62,4 +75,19 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
   }
   if (values !== 'memory' && values !== 'log') throw invalid('values', values, "'memory' or 'log'");
   return options as MapOptions<K, V>;
+}
+
+const EXPIRY_OPTIONS = ['ttlMs'];
+
+/** undefined: there is none. Throws ERR_INVALID_ARGUMENT. */
+export function ttlOf(what: string, options: ExpiryOptions): number | undefined {
+  checkKeys(what, options, EXPIRY_OPTIONS);
+  const { ttlMs } = options;
+  return ttlMs === undefined ? undefined : checkTtl(ttlMs);
+}
+
+/** Throws ERR_INVALID_ARGUMENT. */
+export function checkTtl(ttlMs: unknown): number {
+  if (typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)) return ttlMs;
+  throw invalid('ttlMs', ttlMs, 'a finite number above 0');
 }

@@ -2,7 +2,6 @@
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { isSamePlace, ON_TRIAL } from '../runtime/objects/records/log-reference.ts';
 import { KeyedMap } from './keyed-map.ts';
-import type { FrozenEntries } from './versioned-entries.ts';
 
 /** A single object for each key, since there may be many keys. */
 export class KeptPlace<K> implements ApplyContext {
@@ -34,27 +33,17 @@ export class KeptPlace<K> implements ApplyContext {
 }
 
 export class PlacedEntries<K> extends KeyedMap<K, KeptPlace<K>> {
-  override version(key: K): number | undefined {
-    return this.get(key)?.version;
-  }
-
-  override set(key: K, at: ApplyContext, version: number): void {
-    super.set(key, new KeptPlace(key, version, at));
+  /** `at` may be what get() has returned, for a new deadline. */
+  override set(key: K, at: ApplyContext, version: number, deadline?: number): void {
+    const kept = at instanceof KeptPlace ? at : new KeptPlace(key, version, at);
+    super.set(key, kept, version, deadline);
   }
 
   /** The value is now at `to` as well. Does nothing if the key was set since `from` was read. */
   move(key: K, from: ApplyContext, to: ApplyContext): void {
     const kept = this.get(key);
     if (kept === undefined || !isSamePlace(kept.at, from)) return;
-    super.set(kept.key, new KeptPlace(kept.key, kept.version, to));
-  }
-
-  override freeze(): Required<FrozenEntries<K, KeptPlace<K>>> {
-    const { entries, thaw } = super.freeze();
-    const versioned = function* (): Iterator<readonly [K, KeptPlace<K>, number]> {
-      for (const [key, kept] of entries) yield [key, kept, kept.version];
-    };
-    return { entries: { [Symbol.iterator]: versioned }, thaw };
+    this.set(kept.key, to, kept.version, this.deadline(key));
   }
 
   override fresh(): PlacedEntries<K> {

@@ -6,6 +6,7 @@ import { encodeKey } from '../runtime/objects/values/object-key.ts';
 import { compareKeys, orderedKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
 import { codeOf } from './testing/opened-logs.ts';
+import { allOf } from './versioned-entries.ts';
 
 const sorted = suite('sorted entries');
 
@@ -142,85 +143,13 @@ sorted('every key that has an order can be set, found and deleted', () => {
         entries.set(key, 1, 1);
       }
       const inOrder = [...plain.values()].sort(compareKeys);
-      assert.equal(
-        Array.from(entries, ([key]) => key),
-        inOrder,
-      );
+      assert.equal([...allOf(entries.cursor(), ({ key }) => key)], inOrder);
       for (const key of inOrder) {
-        const range = { low: { key, isInclusive: true }, high: undefined, isReverse: false };
-        const [[found]] = entries.range(range);
-        assert.is(compareKeys(found, key), 0);
+        assert.is(entries.rank(key), 0);
         assert.is(entries.delete(key), true);
         assert.is(entries.has(key), false);
       }
       assert.is(entries.size, 0);
-    }),
-    { numRuns: 300 },
-  );
-});
-
-type Step =
-  | { readonly what: 'set' | 'delete' | 'clear'; readonly key: number }
-  | { readonly what: 'try' | 'undo' };
-
-const steps: fc.Arbitrary<Step[]> = fc.array(
-  fc.oneof(
-    { weight: 20, arbitrary: fc.record({ what: fc.constant('set' as const), key: fc.nat(99) }) },
-    { weight: 8, arbitrary: fc.record({ what: fc.constant('delete' as const), key: fc.nat(99) }) },
-    { weight: 1, arbitrary: fc.record({ what: fc.constant('clear' as const), key: fc.nat(99) }) },
-    { weight: 2, arbitrary: fc.constantFrom({ what: 'try' as const }, { what: 'undo' as const }) },
-  ),
-  { maxLength: 400 },
-);
-
-sorted('entries are as a sorted Map, on trial and after it was taken back', () => {
-  const range = fc.record({
-    low: fc.option(fc.record({ key: fc.nat(99), isInclusive: fc.boolean() }), { nil: undefined }),
-    high: fc.option(fc.record({ key: fc.nat(99), isInclusive: fc.boolean() }), { nil: undefined }),
-    isReverse: fc.boolean(),
-  });
-  fc.assert(
-    fc.property(fc.uniqueArray(fc.nat(99), { maxLength: 99 }), steps, range, (before, done, of) => {
-      const entries = new SortedEntries<number, number>();
-      let plain = new Map<number, number>();
-      for (const key of before) {
-        entries.set(key, key, 1);
-        plain.set(key, key);
-      }
-      let undo: (() => void) | undefined;
-      let kept = plain;
-      for (const [i, step] of done.entries()) {
-        if (step.what === 'try' && undo === undefined) {
-          undo = entries.tryOut();
-          kept = new Map(plain);
-        } else if (step.what === 'undo') {
-          undo?.();
-          if (undo !== undefined) plain = kept;
-          undo = undefined;
-        } else if (step.what === 'set') {
-          entries.set(step.key, i, i + 2);
-          plain.set(step.key, i);
-          assert.is(entries.version(step.key), i + 2);
-        } else if (step.what === 'delete') {
-          assert.is(entries.delete(step.key), plain.delete(step.key));
-        } else if (step.what === 'clear') {
-          entries.clear();
-          plain.clear();
-        }
-      }
-      const all = [...plain].sort(([a], [b]) => a - b);
-      assert.is(entries.size, plain.size);
-      assert.equal([...entries], all);
-      for (const key of [0, 50, 99]) {
-        assert.equal([entries.has(key), entries.get(key)], [plain.has(key), plain.get(key)]);
-      }
-      const { low, high, isReverse } = of;
-      const some = all.filter(
-        ([key]) =>
-          (low === undefined || key > low.key || (low.isInclusive && key === low.key)) &&
-          (high === undefined || key < high.key || (high.isInclusive && key === high.key)),
-      );
-      assert.equal([...entries.range(of)], isReverse ? some.reverse() : some);
     }),
     { numRuns: 300 },
   );

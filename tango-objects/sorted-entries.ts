@@ -1,130 +1,212 @@
-/** The entries of a sorted map: a B+ tree that is copied on write. */
-import { requirePackage } from '../actors/start-thread.ts';
+/** The entries of a sorted map or of an ordered index: a B+ tree that counts, and is copied on write. */
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { compareKeys } from './key-order.ts';
-import type { FrozenEntries, VersionedEntries } from './versioned-entries.ts';
+import { WHOLE } from './key-range.ts';
+import { RangeCursor } from './range-cursor.ts';
+import { SortedNode } from './sorted-node.ts';
+import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
-type TreeOf<K, V> = import('sorted-btree').default<K, V>;
+const WIDTH = 48;
 
-/** The package is loaded with the first sorted map. */
-function newTree<K, V>(): TreeOf<K, V> {
-  const { default: BTree } = requirePackage('sorted-btree') as typeof import('sorted-btree');
-  return new BTree<K, V>(undefined, compareInTree);
-}
-
-/** Stands for NaN in the tree, which only deletes what is equal to itself (sorted-btree 2.1). */
-const NOT_A_NUMBER: unknown = Object.freeze({});
-
-function toTree<K>(key: K): K {
-  return Number.isNaN(key) ? (NOT_A_NUMBER as K) : key;
-}
-
-function fromTree<K>(key: K): K {
-  return key === NOT_A_NUMBER ? (Number.NaN as K) : key;
-}
-
-function compareInTree(one: unknown, other: unknown): number {
-  return compareKeys(fromTree(one), fromTree(other));
-}
-
-interface Versioned<V> {
-  readonly value: V;
-  readonly version: number;
-}
-
-/** Where a range of keys begins or ends. */
-export interface Bound<K> {
-  readonly key: K;
-  readonly isInclusive: boolean;
-}
-
-export interface KeyRange<K> {
-  /** undefined: from the lowest key. */
-  readonly low: Bound<K> | undefined;
-  /** undefined: to the highest key. */
-  readonly high: Bound<K> | undefined;
-  readonly isReverse: boolean;
-}
-
-/** Entries in the order of their keys, which are as orderedKey() returns them. */
 export class SortedEntries<K, V> implements VersionedEntries<K, V> {
-  #tree = newTree<K, Versioned<V>>();
+  readonly #compare: (one: K, other: K) => number;
+  readonly #width: number;
+  /** Nodes with another owner are shared with a cursor, or with the tree below a trial. */
+  #owner = {};
+  #root = new SortedNode<K>(this.#owner, true);
+  /** How often frozen() was called. */
+  #freezes = 0;
+  /** The leaf in which #find() has looked. */
+  #leaf = this.#root;
+
+  /** By default keys are as orderedKey() returns them. `width`: the most rows that a node has. */
+  constructor(compare: (one: K, other: K) => number = compareKeys, width = WIDTH) {
+    this.#compare = compare;
+    this.#width = width;
+  }
 
   get size(): number {
-    return this.#tree.size;
+    return this.#root.size;
+  }
+
+  get earliest(): number {
+    return this.#root.earliest;
+  }
+
+  /** The tree, until the next change. */
+  get root(): SortedNode<K> {
+    return this.#root;
+  }
+
+  /** The tree as it is now, whatever is changed later. */
+  frozen(): SortedNode<K> {
+    this.#owner = {};
+    this.#freezes++;
+    return this.#root;
+  }
+
+  cursor(): RangeCursor<K, V> {
+    return new RangeCursor(this.frozen(), WHOLE);
   }
 
   has(key: K): boolean {
-    return this.#tree.has(toTree(key));
+    return this.#find(key) >= 0;
   }
 
   get(key: K): V | undefined {
-    return this.#tree.get(toTree(key))?.value;
+    const row = this.#find(key);
+    return row < 0 ? undefined : (this.#leaf.values[row] as V);
   }
 
   version(key: K): number | undefined {
-    return this.#tree.get(toTree(key))?.version;
+    const row = this.#find(key);
+    return row < 0 ? undefined : this.#leaf.numbers[row];
   }
 
-  set(key: K, value: V, version: number): void {
-    this.#tree.set(toTree(key), { value, version });
+  deadline(key: K): number {
+    const row = this.#find(key);
+    return row < 0 ? NEVER : this.#leaf.deadline(row);
+  }
+
+  /** How many keys come before this one; undefined: it is absent. */
+  rank(key: K): number | undefined {
+    for (let node = this.#root, before = 0; ; ) {
+      const row = this.#rowOf(node, key);
+      if (node.isLeaf) return row < 0 ? undefined : before + row;
+      before += node.before(row);
+      node = node.child(row);
+    }
+  }
+
+  due(now: number, max: number): K[] {
+    const keys: K[] = [];
+    this.#root.visitDue(now, 0, this.size, (key) => keys.push(key) < max);
+    return keys;
+  }
+
+  set(key: K, value: V, version: number, deadline = NEVER): void {
+    const root = this.#ownRoot();
+    this.#set(root, key, value, version, deadline);
+    if (root.keys.length <= this.#width) return;
+    this.#root = new SortedNode(this.#owner, false);
+    this.#root.insertChild(0, root);
+    this.#root.split(0, this.#width >> 1);
   }
 
   delete(key: K): boolean {
-    return this.#tree.delete(toTree(key));
+    const rank = this.rank(key);
+    if (rank !== undefined) this.deleteRanks(rank, rank + 1);
+    return rank !== undefined;
   }
 
-  /** Leaves alone the nodes that are shared with a trial. */
+  /** Deletes the entries of [from, to), within [0, size]. O(log n), however many they are. */
+  deleteRanks(from: number, to: number): void {
+    if (from >= to) return;
+    if (from === 0 && to === this.size) return this.clear();
+    this.#delete(this.#ownRoot(), from, to);
+    while (!this.#root.isLeaf && this.#root.keys.length === 1) this.#root = this.#root.child(0);
+  }
+
   clear(): void {
-    this.#tree = newTree<K, Versioned<V>>();
-  }
-
-  *[Symbol.iterator](): IterableIterator<[K, V]> {
-    for (const [key, { value }] of this.#tree.entries()) yield [fromTree(key), value];
-  }
-
-  /** The tree must not change meanwhile. */
-  *range({ low, high, isReverse }: KeyRange<K>): IterableIterator<[K, V]> {
-    const [first, last] = isReverse ? [high, low] : [low, high];
-    const from = first === undefined ? undefined : toTree(first.key);
-    const entries = isReverse ? this.#tree.entriesReversed(from) : this.#tree.entries(from);
-    for (const [inTree, { value }] of entries) {
-      const key = fromTree(inTree);
-      if (first?.isInclusive === false && compareKeys(key, first.key) === 0) continue;
-      if (last !== undefined) {
-        const order = isReverse ? compareKeys(last.key, key) : compareKeys(key, last.key);
-        if (order > 0 || (order === 0 && !last.isInclusive)) return;
-      }
-      yield [key, value];
-    }
+    this.#root = this.#leaf = new SortedNode(this.#owner, true);
   }
 
   /** Changes made on trial are in nodes of their own, so this is O(1), and each change O(log n). */
   tryOut(): Undo {
-    const tree = this.#tree;
-    this.#tree = tree.clone();
+    const root = this.#root;
+    const owner = this.#owner;
+    const freezes = this.#freezes;
+    this.#owner = {};
     return nestable(() => {
-      this.#tree = tree;
+      this.#root = root;
+      // A cursor that was made on trial shares nodes with this root, too.
+      if (this.#freezes === freezes) this.#owner = owner;
     });
   }
 
-  freeze(): FrozenEntries<K, V> {
-    const tree = this.#tree;
-    this.#tree = tree.clone();
-    return { entries: { [Symbol.iterator]: () => versionedOf(tree.entries()) } };
-  }
-
   fresh(): SortedEntries<K, V> {
-    return new SortedEntries();
+    return new SortedEntries(this.#compare, this.#width);
   }
 
   become(other: SortedEntries<K, V>): void {
-    this.#tree = other.#tree;
+    this.#root = other.#root;
+    this.#leaf = other.#leaf;
+    this.#owner = other.#owner;
   }
-}
 
-function* versionedOf<K, V>(
-  entries: Iterable<[K, Versioned<V>]>,
-): Iterator<readonly [K, V, number]> {
-  for (const [key, { value, version }] of entries) yield [fromTree(key), value, version];
+  /** The key's row in #leaf; below 0: it is absent. */
+  #find(key: K): number {
+    let node = this.#root;
+    while (!node.isLeaf) node = node.child(this.#rowOf(node, key));
+    this.#leaf = node;
+    return this.#rowOf(node, key);
+  }
+
+  /** Where the key is or belongs. For a key that a leaf lacks, the complement (~) of that. */
+  #rowOf({ keys, isLeaf }: SortedNode<K>, key: K): number {
+    let low = isLeaf ? 0 : 1;
+    for (let high = keys.length; low < high; ) {
+      const middle = (low + high) >> 1;
+      const order = this.#compare(keys[middle], key);
+      if (order === 0) return middle;
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return isLeaf ? ~low : low - 1;
+  }
+
+  #ownRoot(): SortedNode<K> {
+    if (this.#root.owner !== this.#owner) this.#root = this.#root.copy(this.#owner);
+    return this.#root;
+  }
+
+  /** Returns whether the key is new. The node may have a row too many afterwards. */
+  #set(node: SortedNode<K>, key: K, value: V, version: number, deadline: number): boolean {
+    const row = this.#rowOf(node, key);
+    if (row < 0) {
+      node.insert(~row, key, value, version, deadline);
+      return true;
+    }
+    if (node.isLeaf) {
+      node.values[row] = value;
+      node.numbers[row] = version;
+      node.setDeadline(row, deadline);
+      return false;
+    }
+    const child = node.ownChild(row);
+    if (deadline < node.deadline(row)) node.setDeadline(row, deadline);
+    if (!this.#set(child, key, value, version, deadline)) return false;
+    node.numbers[row]++;
+    const width = this.#width;
+    if (child.keys.length <= width) return true;
+    // If keys are set in their order, as from a checkpoint, the nodes stay full.
+    const isLast = row === node.keys.length - 1 && child.keys[width] === key;
+    node.split(row, isLast ? width : width >> 1);
+    return true;
+  }
+
+  /** Something of the node remains. */
+  #delete(node: SortedNode<K>, from: number, to: number): void {
+    if (node.isLeaf) return node.remove(from, to - from);
+    let row = 0;
+    for (let end = 0; end < to; row++) {
+      const start = end;
+      end += node.numbers[row];
+      if (end <= from) continue;
+      const first = Math.max(from, start) - start;
+      const last = Math.min(to, end) - start;
+      node.numbers[row] -= last - first;
+      if (node.numbers[row] === 0) node.remove(row--, 1);
+      else this.#delete(node.ownChild(row), first, last);
+    }
+    this.#mend(node, row - 1);
+    this.#mend(node, row - 2);
+  }
+
+  /** Joins a child and the next if that leaves room to grow. */
+  #mend(branch: SortedNode<K>, row: number): void {
+    if (row < 0 || row + 1 >= branch.keys.length) return;
+    const rows = branch.child(row).keys.length + branch.child(row + 1).keys.length;
+    if (rows <= 0.75 * this.#width) branch.join(row);
+  }
 }

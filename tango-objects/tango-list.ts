@@ -8,6 +8,7 @@ import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { CountedTree } from './counted-tree.ts';
 import type { ListChange } from './described-changes.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
+import { LazyIterator, END as NO_MORE } from './lazy-iterator.ts';
 import { sameAs, throughLog } from './same-value.ts';
 
 /** What a change does, as stored in the log. */
@@ -29,6 +30,9 @@ const END = 'end';
 
 /** A longer slice counts as a read of the whole list: a transaction names everything that it reads. */
 const SLICE_KEYS_MAX = 64;
+
+/** How many elements a search or an iteration takes out of the tree at a time. */
+const READ_AT_ONCE = 128;
 
 /** The result of a change whose index was outside the list: the length of the list. */
 class Outside {
@@ -60,6 +64,8 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   #elements = new CountedTree<Kept<T>>();
   /** From this index on, elements were appended on trial. */
   #trialEnd = Number.POSITIVE_INFINITY;
+  /** How many iterators were made. */
+  #iterators = 0;
 
   /** @internal Use `tango.list`. */
   constructor(binding: ObjectBinding) {
@@ -103,7 +109,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     this.ready();
     if (own === undefined && value !== undefined) return -1;
     const isOwn = sameAs(own);
-    return this.#elements.slice().findIndex((element) => isOwn(contentOf(element)));
+    for (let from = 0; from < this.#elements.length; from += READ_AT_ONCE) {
+      const found = pieceOf(this.#elements, from).findIndex((element) => isOwn(contentOf(element)));
+      if (found >= 0) return from + found;
+    }
+    return -1;
   }
 
   /** Whether the list contains a value with the same content; see indexOf. */
@@ -119,12 +129,12 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** The elements as of one moment, whatever is changed during the iteration. */
   values(): IterableIterator<T> {
-    return this.toArray()[Symbol.iterator]();
+    return this.#iterator((value) => value);
   }
 
   /** Indexes and elements as of one moment, whatever is changed during the iteration. */
   entries(): IterableIterator<[number, T]> {
-    return this.toArray().entries();
+    return this.#iterator((value, index) => [index, value]);
   }
 
   /** Like Array.forEach, over entries(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
@@ -249,11 +259,27 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected override tryOut(): Undo {
     const elements = this.#elements;
     const end = this.#trialEnd;
+    const iterators = this.#iterators;
     this.#elements = elements.fork();
     if (end === Number.POSITIVE_INFINITY) this.#trialEnd = elements.length;
     return nestable(() => {
-      this.#elements = elements;
+      // An iterator that was made on trial shares nodes with these elements, too.
+      this.#elements = this.#iterators === iterators ? elements : elements.fork();
       this.#trialEnd = end;
+    });
+  }
+
+  #iterator<E>(pick: (value: T, index: number) => E): IterableIterator<E> {
+    this.ready();
+    const elements = this.#elements;
+    this.#elements = elements.fork();
+    this.#iterators++;
+    let piece: Kept<T>[] = [];
+    let index = 0;
+    return new LazyIterator<E>(() => {
+      if (index === elements.length) return NO_MORE;
+      if (index % READ_AT_ONCE === 0) piece = pieceOf(elements, index);
+      return pick(shown(piece[index % READ_AT_ONCE]), index++);
     });
   }
 
@@ -317,6 +343,10 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     for (let index = from; index < to; index++) this.ready(index);
     if ((end ?? length) > Math.min(length, this.#trialEnd)) this.ready(END);
   }
+}
+
+function pieceOf<T>(elements: CountedTree<T>, from: number): T[] {
+  return elements.slice(from, Math.min(from + READ_AT_ONCE, elements.length));
 }
 
 /** The index in the way that Array.slice takes it. */

@@ -8,9 +8,10 @@ import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
+import type { StoredEntry } from './map-view.ts';
 import { type KeptPlace, PlacedEntries } from './placed-entries.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import type { FrozenEntries } from './versioned-entries.ts';
+import { allOf } from './versioned-entries.ts';
 
 /**
  * Behaves and conflicts like TangoMap, but beside the keys a view holds only where in the log each value
@@ -42,27 +43,19 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    */
   override get(key: K): V | undefined {
     const own = this.keyOf(key);
-    return this.#valueOf(this.operationAt(() => this.#places.get(own)?.at, own));
-  }
-
-  /** The keys as of one moment; the values are read from the log one by one, see above. */
-  override entries(): IterableIterator<[K, V]> {
-    this.ready();
-    return this.#read(Array.from(this.#places));
+    const place = () => (this.expiry?.hides(own) ? undefined : this.#places.get(own)?.at);
+    return this.#valueOf(this.operationAt(place, own));
   }
 
   /**
    * As in TangoMap. The first call after the view has begun at a checkpoint reads all values from the log.
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
-    for (;;) {
-      try {
-        return super.find(index, value);
-      } catch (error) {
-        // Everything found has to be as of one moment: try again, at a later one.
-        if (!(error instanceof PassedError)) throw error;
-      }
-    }
+    return atOneMoment(() => super.find(index, value));
+  }
+
+  protected override valuesOf(keys: readonly K[]): (V | undefined)[] {
+    return atOneMoment(() => super.valuesOf(keys));
   }
 
   protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
@@ -98,15 +91,14 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return this.indexes;
   }
 
-  protected override stateOf(key: K, kept: KeptPlace<K>, version: number): unknown {
+  protected override stateOf(key: K, kept: KeptPlace<K>, version: number): unknown[] {
     const { position, index, update, from } = kept.at;
     return [key, version, position, index, update, from];
   }
 
-  protected override entryOf(state: unknown): readonly [K, ApplyContext, number] {
-    const [key, version, ...at] = state as [K, number, number, number, number, number];
-    const [position, index, update, from] = at;
-    return [key, { position, index, update, from }, version];
+  protected override entryOf(state: unknown): StoredEntry<K> {
+    const [key, version, position, index, update, from, deadline] = state as [K, ...number[]];
+    return [key, { position, index, update, from }, version, deadline];
   }
 
   protected override tryOut(): Undo {
@@ -118,15 +110,12 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     }, undo.keep);
   }
 
-  protected override frozenState(frozen: FrozenEntries<K, KeptPlace<K>>): FrozenState {
-    const references = function* (): Iterable<ApplyContext> {
-      for (const [, { at }] of frozen.entries) yield at;
-    };
-    return { ...super.frozenState(frozen), references: references() };
+  protected override freeze(): FrozenState {
+    return { ...super.freeze(), references: this.references() };
   }
 
-  protected override *references(): Iterable<ApplyContext> {
-    for (const [, { at }] of this.#places) yield at;
+  protected override references(): Iterable<ApplyContext> {
+    return allOf(this.#places.cursor(), ({ value }) => value.at);
   }
 
   protected override relocation(
@@ -139,13 +128,9 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return [RELOCATE, key, value, at.position, at.index, at.update];
   }
 
-  *#read(entries: readonly (readonly [K, KeptPlace<K>])[]): IterableIterator<[K, V]> {
-    for (const [key, kept] of entries) yield [key, this.read(kept)];
-  }
-
   /** False: the view has moved meanwhile, because a value that it referred to is trimmed. */
   #tryFill(indexes: KeyIndexes<K, V>): boolean {
-    for (const [key, kept] of this.#places) {
+    for (const kept of allOf(this.#places.cursor(), ({ value }) => value)) {
       const operation = this.tryOperationAt(kept.at);
       if (operation === undefined) {
         // Throws if the view cannot catch up.
@@ -153,7 +138,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
         return false;
       }
       const [, value] = settingOf(operation);
-      indexes.set(key, () => this.decoded(value));
+      indexes.set(kept.key, () => this.decoded(value));
     }
     return true;
   }
@@ -162,6 +147,17 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     if (operation === undefined) return undefined;
     const [, value] = settingOf(operation);
     return value === undefined ? undefined : this.decoded(value);
+  }
+}
+
+/** Everything that `read` finds has to be as of one moment: if that has passed, it tries a later one. */
+function atOneMoment<T>(read: () => T): T {
+  for (;;) {
+    try {
+      return read();
+    } catch (error) {
+      if (!(error instanceof PassedError)) throw error;
+    }
   }
 }
 

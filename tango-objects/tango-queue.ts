@@ -6,6 +6,7 @@ import type { FrozenState, Restoring } from '../runtime/objects/base/object-stat
 import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
+import { END, LazyIterator } from './lazy-iterator.ts';
 import { WaitingLine } from './waiting-line.ts';
 
 /** What a change does, as stored in the log. */
@@ -55,6 +56,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   #head = 0;
   /** From this number on, elements were pushed on trial. */
   #trialTail = Number.POSITIVE_INFINITY;
+  /** Iterators may read #elements below this index: what is shifted stays there until the rest moves. */
+  #iterated = 0;
   /** The callers of take() in this thread. */
   readonly #line = new WaitingLine();
   /** Elements below this number are already claimed by take() in this thread. */
@@ -84,7 +87,18 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   /** The elements as of one moment, whatever is changed during the iteration. */
   values(): IterableIterator<T> {
     this.ready();
-    return this.#held().map(shown)[Symbol.iterator]();
+    const elements = this.#elements as Kept<T>[];
+    const end = elements.length;
+    const lasting = Math.min(this.#tail, this.#trialTail) - this.#first;
+    // What was pushed on trial leaves the array with the trial.
+    const onTrial = elements.slice(lasting);
+    this.#iterated = lasting;
+    let next = this.#head - this.#first;
+    return new LazyIterator<T>(() => {
+      if (next === end) return END;
+      const index = next++;
+      return shown(index < lasting ? elements[index] : onTrial[index - lasting]);
+    });
   }
 
   /** As values(). */
@@ -180,6 +194,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
       },
       end: () => {
         this.#elements = elements;
+        this.#iterated = 0;
         this.#first = this.#head = head ?? 0;
       },
     };
@@ -250,7 +265,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     const index = this.#head - this.#first;
     const element = this.#elements[index] as Kept<T>;
     this.#head++;
-    if (this.#trialTail === Number.POSITIVE_INFINITY) this.#elements[index] = undefined;
+    const isNeeded = this.#trialTail !== Number.POSITIVE_INFINITY || index < this.#iterated;
+    if (!isNeeded) this.#elements[index] = undefined;
     this.#release();
     return element;
   }
@@ -262,6 +278,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     if (this.#head < this.#tail && released < Math.max(RELEASED_MIN, this.#elements.length / 2))
       return;
     this.#elements = this.#held();
+    this.#iterated = 0;
     this.#first = this.#head;
   }
 }

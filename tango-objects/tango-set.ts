@@ -7,6 +7,8 @@ import type { Undo } from '../runtime/objects/base/trials.ts';
 import type { SetChange } from './described-changes.ts';
 import { guarded } from './kept-value.ts';
 import { KeyedMap } from './keyed-map.ts';
+import { END, LazyIterator } from './lazy-iterator.ts';
+import { allOf, TIMELESS } from './versioned-entries.ts';
 
 /** What a change does, as stored in the log. */
 const ADD = 0;
@@ -49,8 +51,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** The values, keys() and entries() are those of one moment, whatever is changed meanwhile. */
   values(): IterableIterator<T> {
-    this.ready();
-    return Array.from(this.#members, ([value]) => guarded(value))[Symbol.iterator]();
+    return this.#iterator((value) => value);
   }
 
   /** As values(). */
@@ -59,8 +60,8 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** Each value twice, as in a Set. */
-  *entries(): IterableIterator<[T, T]> {
-    for (const value of this.values()) yield [value, value];
+  entries(): IterableIterator<[T, T]> {
+    return this.#iterator((value) => [value, value]);
   }
 
   /** Like Set.forEach, over values(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
@@ -124,11 +125,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected freeze(): FrozenState {
-    const { entries, thaw } = this.#members.freeze();
-    const values = function* (): Iterable<T> {
-      for (const [value] of entries) yield value;
-    };
-    return { slices: slicesOf(values()), thaw };
+    return { slices: slicesOf(allOf(this.#members.cursor(), ({ key }) => key)) };
   }
 
   protected restoring(): Restoring {
@@ -143,5 +140,11 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   protected override tryOut(): Undo {
     return this.#members.tryOut();
+  }
+
+  #iterator<E>(pick: (value: T) => E): IterableIterator<E> {
+    this.ready();
+    const cursor = this.#members.cursor();
+    return new LazyIterator<E>(() => (cursor.advance(TIMELESS) ? pick(guarded(cursor.key)) : END));
   }
 }

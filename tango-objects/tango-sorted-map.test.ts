@@ -1,7 +1,8 @@
 /** Sorted maps, by two clients on one thread that take turns. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RangeOptions, TangoSortedMap } from './tango-sorted-map.ts';
+import type { RangeOptions } from './key-range.ts';
+import type { TangoSortedMap } from './tango-sorted-map.ts';
 import { codeOf, OpenedLogs } from './testing/opened-logs.ts';
 
 const MIB = 1024 * 1024;

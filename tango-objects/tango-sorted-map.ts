@@ -1,28 +1,24 @@
 /** A map in the order of its keys. */
-import { checkInteger, checkKeys, invalid } from '../runtime/log/arguments.ts';
+import { invalid } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
+import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { guarded } from './kept-value.ts';
 import { compareKeys, orderedKey } from './key-order.ts';
+import {
+  checkRange,
+  type IndexRangeOptions,
+  type KeyRange,
+  type RangeIterator,
+  type RangeOptions,
+  WHOLE,
+} from './key-range.ts';
+import { MapMoment } from './map-moment.ts';
+import { CLEAR, CLEAR_RANGE, type ClearRange, type Operation } from './map-operation.ts';
+import type { IndexName } from './map-options.ts';
+import { RangeCursor } from './range-cursor.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import { type Bound, SortedEntries } from './sorted-entries.ts';
-
-/** Which keys, and in which order. A bound need not exist as a key. */
-export interface RangeOptions<K> {
-  /** At least this key; together with `gt`: ERR_INVALID_ARGUMENT. */
-  readonly gte?: K | undefined;
-  /** Above this key. */
-  readonly gt?: K | undefined;
-  /** At most this key; together with `lt`: ERR_INVALID_ARGUMENT. */
-  readonly lte?: K | undefined;
-  /** Below this key. */
-  readonly lt?: K | undefined;
-  /** From the highest key down; default: from the lowest key up. */
-  readonly reverse?: boolean | undefined;
-  /** At most this many, 0 or more; default: all. */
-  readonly limit?: number | undefined;
-}
-
-const RANGE_OPTIONS = ['gte', 'gt', 'lte', 'lt', 'reverse', 'limit'];
+import { SortedEntries } from './sorted-entries.ts';
+import { TIMELESS } from './versioned-entries.ts';
 
 /**
  * Keys are null, booleans, numbers, bigints, strings, Uint8Arrays (Buffers count as these), Dates, and
@@ -35,9 +31,9 @@ const RANGE_OPTIONS = ['gte', 'gt', 'lte', 'lt', 'reverse', 'limit'];
  * What conflicts in transactions is in docs/objects.md: a change does not know whether its key is new, nor
  * where it will be.
  *
- * Operations on a key, `first`, `last`, `floor` and `ceiling` are O(log n), a range of m entries is
- * O(log n + m), iteration O(n), `size` and `clear` O(1). Transactions copy O(log n) for each change.
- * Errors: see TangoObject.
+ * Operations on a key, `first`, `last`, `floor`, `ceiling`, `rank` and `count` are O(log n), and m entries of
+ * a range O(log n + m). `size` and `clear` are O(1); clearing a range is O(log n), plus its length if there
+ * are indexes. Transactions copy O(log n) for each change. Errors: see TangoObject.
  */
 export class TangoSortedMap<
   K = unknown,
@@ -46,39 +42,63 @@ export class TangoSortedMap<
 > extends ReplicatedMap<K, V, I> {
   static readonly typeName: string = 'sorted-map';
   readonly #sorted: SortedEntries<K, unknown>;
+  readonly #time: ObjectBinding['time'];
 
   /** @internal Use `tango.sortedMap`. */
   constructor(binding: ObjectBinding) {
     const sorted = new SortedEntries<K, unknown>();
     super(binding, sorted, compareKeys);
     this.#sorted = sorted;
+    this.#time = binding.time;
   }
 
   /**
    * The entries as of one moment, whatever is changed during the iteration. There are none if no key is
-   * within the bounds. Throws ERR_INVALID_ARGUMENT for invalid options.
+   * within the bounds. With `index`, as in a TangoMap. Throws ERR_INVALID_ARGUMENT for invalid options.
    */
-  range(options: RangeOptions<K> = {}): IterableIterator<[K, V]> {
-    checkKeys('range', options, RANGE_OPTIONS);
-    const { reverse: isReverse = false, limit = Number.MAX_SAFE_INTEGER } = options;
-    if (typeof isReverse !== 'boolean') throw invalid('reverse', isReverse, 'true or false');
-    checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
-    const low = boundOf('gte', options.gte, 'gt', options.gt);
-    const high = boundOf('lte', options.lte, 'lt', options.lt);
+  override range<N extends string>(
+    options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
+  ): RangeIterator<K, V> {
+    return super.range(options as IndexRangeOptions);
+  }
+
+  /** How many entries range() has, with those that are due and not yet deleted. */
+  override count<N extends string>(
+    options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
+  ): number {
+    return super.count(options as IndexRangeOptions);
+  }
+
+  /** How many keys come before this one; undefined: it is absent. Counts what is due until it is deleted. */
+  rank(key: K): number | undefined {
+    const own = orderedKey(key);
     this.ready();
-    return this.#some(limit, low, high, isReverse)[Symbol.iterator]();
+    return this.#sorted.rank(own);
+  }
+
+  /**
+   * Deletes the keys that range() has at the change's place in the log; by default all. One small change,
+   * which reads nothing. Rejects with ERR_INVALID_ARGUMENT for invalid options, and for `index`.
+   */
+  override clear(options?: RangeOptions<K>): Promise<void> {
+    return this.promised(() => this.write(this.clearing(options)));
+  }
+
+  /** As clear; blocks. */
+  override clearSync(options?: RangeOptions<K>): void {
+    this.writeSync(this.clearing(options));
   }
 
   /** The entry with the lowest key; undefined: the map is empty. */
   first(): [K, V] | undefined {
     this.ready();
-    return this.#some(1)[0];
+    return this.#firstOf(WHOLE);
   }
 
   /** The entry with the highest key; undefined: the map is empty. */
   last(): [K, V] | undefined {
     this.ready();
-    return this.#some(1, undefined, undefined, true)[0];
+    return this.#firstOf({ reverse: true });
   }
 
   /** The entry with the highest key that is at most `key`; undefined: there is none. */
@@ -95,36 +115,53 @@ export class TangoSortedMap<
     return orderedKey(key);
   }
 
+  protected override clearing(options: KeyRange | undefined): Operation<K> {
+    const range = checkRange('clear', options);
+    if (range.index !== undefined) {
+      throw invalid('index', range.index, 'undefined for clear: other threads may lack the index');
+    }
+    if (Object.keys(range).length === 0) return [CLEAR];
+    const counts = range.offset !== undefined || range.limit !== undefined;
+    return [CLEAR_RANGE, range, counts && this.#time ? this.#time.now() : TIMELESS];
+  }
+
+  protected override hasEffect(operation: Operation<K>): boolean {
+    if (operation[0] !== CLEAR_RANGE) return super.hasEffect(operation);
+    const [from, to] = this.#ranksOf(operation);
+    return from < to;
+  }
+
+  protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
+    if (operation[0] !== CLEAR_RANGE) return super.apply(operation, at);
+    const [from, to] = this.#ranksOf(operation);
+    const before = this.indexes && this.#sorted.cursor();
+    this.#sorted.deleteRanks(from, to);
+    if (before === undefined) return undefined;
+    before.place = from;
+    while (before.place < to && before.advance(TIMELESS)) this.indexes?.delete(before.key);
+    return undefined;
+  }
+
+  #ranksOf([, range, now]: ClearRange): [from: number, to: number] {
+    const cursor = new RangeCursor(this.#sorted.root, range);
+    cursor.passLive(range.offset ?? 0, now);
+    const first = cursor.place;
+    cursor.passLive(range.limit ?? cursor.left, now);
+    return range.reverse ? [cursor.place, first] : [first, cursor.place];
+  }
+
   /** If the key itself exists, no other one matters. */
   #nearest(key: K, isFloor: boolean): [K, V] | undefined {
-    this.ready(key);
-    if (!this.#sorted.has(key)) this.ready();
-    const bound = { key, isInclusive: true };
-    return isFloor ? this.#some(1, undefined, bound, true)[0] : this.#some(1, bound)[0];
+    if (!this.has(key)) this.ready();
+    return this.#firstOf(isFloor ? { lte: key, reverse: true } : { gte: key });
   }
 
-  #some(limit: number, low?: Bound<K>, high?: Bound<K>, isReverse = false): [K, V][] {
-    const some: [K, V][] = [];
-    if (limit === 0) return some;
-    for (const [key, kept] of this.#sorted.range({ low, high, isReverse })) {
-      some.push([guarded(key), this.decoded(kept)]);
-      if (some.length === limit) break;
-    }
-    return some;
+  #firstOf(range: KeyRange): [K, V] | undefined {
+    const cursor = new RangeCursor<K, unknown>(this.#sorted.root, range);
+    const moment = new MapMoment(this.expiry);
+    let entry: [K, V] | undefined;
+    if (moment.advance(cursor)) entry = [guarded(cursor.key), this.decoded(cursor.value)];
+    moment.report();
+    return entry;
   }
-}
-
-/** At most one of the two options may be given; undefined: neither is. */
-function boundOf<K>(
-  inclusive: string,
-  atKey: K | undefined,
-  exclusive: string,
-  beyondKey: K | undefined,
-): Bound<K> | undefined {
-  if (atKey !== undefined && beyondKey !== undefined) {
-    throw invalid(exclusive, beyondKey, `undefined where there is ${inclusive}`);
-  }
-  if (atKey !== undefined) return { key: orderedKey(atKey), isInclusive: true };
-  if (beyondKey !== undefined) return { key: orderedKey(beyondKey), isInclusive: false };
-  return undefined;
 }

@@ -9,6 +9,7 @@ import { CallLine } from './changes/call-line.ts';
 import { Outbox } from './changes/outbox.ts';
 import { PlainChanges } from './changes/plain-changes.ts';
 import { Straight } from './changes/straight.ts';
+import { Timekeeper } from './changes/timekeeper.ts';
 import { Transactions } from './changes/transactions.ts';
 import type { ViewsLink } from './changes/views-link.ts';
 import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
@@ -60,6 +61,7 @@ export class Views {
   readonly holds: Holds;
   readonly #directory: Directory;
   readonly transactions: Transactions;
+  readonly #time: Timekeeper;
   readonly #plain: PlainChanges;
   readonly #straight: Straight;
   readonly #checkpointer: Checkpointer;
@@ -142,6 +144,8 @@ export class Views {
         this.#compactSoon();
       },
     });
+    const plays = { play: () => this.#play(), sync: () => this.#sync() };
+    this.#time = new Timekeeper({ ...hosting, ...plays, hosted: this.hosted }, this.transactions);
     const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
     this.#directory = new Directory(
       this.#bindingOf(entry, (player) => this.#playback.host(DIRECTORY_ID, player)),
@@ -185,6 +189,7 @@ export class Views {
   /** Call now and then: others may wait for a checkpoint, or this thread may have time for one. */
   tend(): void {
     this.#requests.lookForRest();
+    this.#time.tend();
     this.#compactSoon();
   }
 
@@ -323,6 +328,7 @@ export class Views {
       name,
       options,
       sessions: this.#sessions,
+      time: this.#time,
       bind: (player, one) => {
         participant = one;
         this.#participants.set(id, one);

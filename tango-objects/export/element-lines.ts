@@ -62,12 +62,22 @@ function mapLines(which: Pick<ViewLines<AnyMap>, 'type' | 'options'>): ViewLines
     ...which,
     count: ({ size }) => size,
     *lines(map) {
-      for (const [key, value] of map.entries()) yield { key, value };
+      for (const [key, value] of map.entries()) {
+        const expiresAt = map.expiresAt(key);
+        yield expiresAt === undefined ? { key, value } : { key, value, expiresAt };
+      }
     },
     fill: (map) => ({
       take(fields) {
-        checkFields(fields, ['key', 'value']);
-        return added(map.setIfAbsent(fields.key, fields.value), 'the map has this key already');
+        checkFields(fields, ['key', 'value'], ['expiresAt']);
+        const { key, value, expiresAt } = fields;
+        if (
+          expiresAt !== undefined &&
+          (typeof expiresAt !== 'number' || !Number.isFinite(expiresAt))
+        ) {
+          throw new LineError('"expiresAt" must be a time in milliseconds since 1970');
+        }
+        return added(map.importEntry(key, value, expiresAt), 'the map has this key already');
       },
     }),
   };

@@ -21,7 +21,7 @@ const TRANSACTION = 'runtime/objects/changes/transaction';
 const TRANSACTIONS = 'runtime/objects/changes/transactions';
 const FEED = 'runtime/objects/history/change-feed';
 const PAST = 'runtime/objects/history/history';
-const MAP = 'tango-objects/replicated-map';
+const MAP = 'tango-objects/map-view';
 const PLACED = 'tango-objects/placed-entries';
 const JOB_TABLE = 'tango-objects/jobs/job-table';
 const JOBS = 'tango-objects/jobs/tango-jobs';
@@ -51,7 +51,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'versions begin anew at a checkpoint',
     file: MAP,
-    edits: [['entries.set(key, kept, version)', 'entries.set(key, kept, 0)']],
+    edits: [['entries.set(key, kept, version,', 'entries.set(key, kept, 0,']],
     seenBy: ['tango-objects/testing/checkpoint', 'after a trim is what the others are, direct'],
   },
   {
@@ -295,7 +295,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a value that moves has another version',
     file: PLACED,
-    edits: [['kept.key, kept.version, to', 'kept.key, to.position, to']],
+    edits: [['kept.key, to, kept.version', 'kept.key, to, to.position']],
     seenBy: [REFERENCES, 'set while it is moved'],
   },
   {

@@ -84,6 +84,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Times tasks.
   'tango-objects/pool/tango-pool.ts',
   // Jobs are due by the clock of the thread that adds or takes them.
+  'runtime/objects/changes/timekeeper.ts',
   'tango-objects/jobs/job-workers.ts',
   'tango-objects/jobs/tango-jobs.ts',
   // Nodes have the time of who creates and sets them.

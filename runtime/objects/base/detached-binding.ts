@@ -23,6 +23,7 @@ export function detachedObject<O>(
     name,
     options,
     sessions: undefined,
+    time: undefined,
     bind,
     read: () => {},
     isInBody: () => false,

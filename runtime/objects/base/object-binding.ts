@@ -5,6 +5,7 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { FrozenBytes } from './object-state.ts';
+import type { ObjectTime } from './object-time.ts';
 import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
 import type { Participant } from './trials.ts';
@@ -30,6 +31,8 @@ export interface ObjectBinding {
   readonly keeper?: unknown;
   /** Sessions of threads; undefined where nothing can be changed: in history. */
   readonly sessions: Sessions | undefined;
+  /** undefined in history, where nothing falls due. */
+  readonly time: ObjectTime | undefined;
   /** Hands over the object's view: only the binding may change it. */
   bind(player: ObjectPlayer, participant: Participant): void;
   /** Called before a read. `key`: what the read depends on; undefined: the whole object. */

@@ -55,6 +55,10 @@ export class Transaction {
   #parts: number[] = NO_ELEMENTS;
   /** Something that the body reads was trimmed: this attempt cannot succeed any more. */
   isLost = false;
+  /** By Date.now(); undefined: no object has needed the time. */
+  beganAt: number | undefined;
+  /** See RunningBody.atEnd. */
+  #lastSteps: (() => void)[] | undefined;
   /** Whether any object that it has read, or changed, waits for the disk; undefined: there is none. */
   readsWait: boolean | undefined;
   changesWait: boolean | undefined;
@@ -67,6 +71,14 @@ export class Transaction {
     this.snapshot = snapshot;
     this.#bytesMax = bytesMax;
     this.#isStale = isStale;
+  }
+
+  get isInPart(): boolean {
+    return this.#parts.length > 0;
+  }
+
+  atEnd(task: () => void): void {
+    (this.#lastSteps ??= []).push(task);
   }
 
   lose(): void {
@@ -133,6 +145,7 @@ export class Transaction {
    * and that is the view of the snapshot if none before it had any. Without reads there can be no conflict.
    */
   commit(): Commit | undefined {
+    if (this.#lastSteps !== undefined) for (const task of this.#lastSteps) task();
     if (this.#firstEffect >= this.#changes.length) return undefined;
     const updates = this.#changes.map(({ update }) => update);
     const reads = this.#readsWhole ? this.#uncoveredReads() : this.#reads;

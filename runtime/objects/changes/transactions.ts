@@ -24,6 +24,7 @@ import {
 } from '../records/log.ts';
 import { lowestReference } from '../records/log-reference.ts';
 import { type Commit, streamOf } from '../records/record.ts';
+import { ANY_TERM } from '../sessions/own-session.ts';
 import type { CallLine } from './call-line.ts';
 import type { Outbox } from './outbox.ts';
 import type { PlainChange } from './plain-changes.ts';
@@ -84,7 +85,9 @@ export class Transactions {
   readonly #world: TransactionWorld;
   /** The transaction whose body is running. */
   current: Transaction | undefined;
-  #isReadOnly = false;
+  isReadOnly = false;
+  /** Tells when an attempt begins; undefined: no object has deadlines. */
+  clock: (() => number) | undefined;
   /** That of the outermost running body that has one. */
   #durability: Durability | undefined;
   /** Whether the result of the last attempt waits for the disk. The next transaction begins after that. */
@@ -155,6 +158,21 @@ export class Transactions {
     const kept = this.#kept;
     if (!('error' in tried)) called(true);
     return gate.runSync(() => link.takeKept(settled, kept));
+  }
+
+  /**
+   * A transaction that an object makes for all threads, outside of a body. It waits for no disk, and leaves
+   * it to the application's calls to learn of a lost session. Never throws: `ended` gets the error.
+   */
+  inBackground(body: () => void, ended: (error?: unknown) => void): void {
+    try {
+      this.#checkCall();
+    } catch (error) {
+      return ended(error);
+    }
+    const steps = this.#steps(body, checkTransact(body), NOT_BEGUN, ANY_TERM);
+    this.#world.line.call(steps, { done: () => ended(), failed: ended });
+    this.#world.called(false);
   }
 
   /** An object's own code that runs within a step of this thread cannot wait for other calls. */
@@ -303,7 +321,7 @@ export class Transactions {
         'a transaction cannot change objects of two logs: change this one before it or afterwards';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
-    if (this.#isReadOnly) throw invalid('readOnly', true, 'false: the body changes something');
+    if (this.isReadOnly) throw invalid('readOnly', true, 'false: the body changes something');
     if (this.current !== undefined) {
       this.current.changesWait ||= this.#durability
         ? this.#durability === 'commit'
@@ -317,9 +335,9 @@ export class Transactions {
   /** Runs a body within another one, as a part of it. If it throws, none of its changes remain. */
   #joined<T>(body: () => T, { readOnly, durability }: CheckedTransact): T {
     const transaction = this.current;
-    const wasReadOnly = this.#isReadOnly;
+    const wasReadOnly = this.isReadOnly;
     const outer = this.#durability;
-    this.#isReadOnly ||= readOnly;
+    this.isReadOnly ||= readOnly;
     this.#durability ??= durability;
     transaction?.beginPart();
     let isKept = false;
@@ -329,7 +347,7 @@ export class Transactions {
       return value;
     } finally {
       transaction?.endPart(isKept);
-      this.#isReadOnly = wasReadOnly;
+      this.isReadOnly = wasReadOnly;
       this.#durability = outer;
     }
   }
@@ -341,6 +359,7 @@ export class Transactions {
     const snapshot = playback.position;
     const isStale = stale && (client.gateway !== undefined || !client.isTail(snapshot));
     const transaction = new Transaction(snapshot, outbox.sizes.bytesMax, isStale);
+    if (this.clock !== undefined) transaction.beganAt = this.clock();
     // BEFORE the body runs: what decides its commit must not be trimmed meanwhile.
     holds.hold(snapshot);
     // After a lost attempt, the same goes for whatever the body may read from the log.
@@ -351,7 +370,7 @@ export class Transactions {
     let record: Commit | undefined;
     this.current = transaction;
     running.push(client);
-    this.#isReadOnly = readOnly;
+    this.isReadOnly = readOnly;
     this.#durability = durability;
     try {
       const result = checkResult(body());
@@ -363,7 +382,7 @@ export class Transactions {
     } finally {
       this.current = undefined;
       running.pop();
-      this.#isReadOnly = false;
+      this.isReadOnly = false;
       transaction.takeBack();
       playback.isFrozen = false;
       if (lowest !== undefined) holds.release(lowest);
