@@ -12,6 +12,7 @@ import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
 import { type Controlled, connectControl } from './control.ts';
 import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts';
+import { CAN_END_THREADS, refuseDeno } from './other-runtimes.ts';
 import { bundledError, isMissingModule, startThread, unsupported } from './start-thread.ts';
 import { TangoError } from './tango-error.ts';
 
@@ -93,6 +94,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /** Kills an actor thread where it stands; settles after its last instruction. */
   async kill(thread: ThreadIndex): Promise<void> {
+    refuseDeno('killing a thread of the log');
     const { worker, exited } = this.#found(thread);
     await worker.terminate();
     await exited;
@@ -131,7 +133,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   async #stop({ control, worker, exited }: ActorThread): Promise<void> {
     worker.ref();
-    const late = setTimeout(() => worker.terminate(), STOP_MS_MAX);
+    const late = setTimeout(() => CAN_END_THREADS && worker.terminate(), STOP_MS_MAX);
     // A thread that has already exited need not be asked.
     await control.stop().catch(() => {});
     await exited;

@@ -71,7 +71,10 @@ export function threadEntry(name: string): URL {
   return new URL(`../${name}${extname(fileURLToPath(HERE))}`, HERE);
 }
 
-/** A CommonJS package. Node would parse all of it before an import, which takes longer than to run it. */
+/**
+ * A CommonJS package. Node would parse all of it before an import, which takes longer than to run it.
+ * Bundlers do not see what is loaded here, so they fail on none of it, and the program is told what to do.
+ */
 export function requirePackage(name: string): unknown {
   if (HERE === undefined) throw bundledError();
   try {
@@ -89,6 +92,7 @@ export function isMissingModule(error: unknown): boolean {
 export function bundledError(cause?: unknown): TangoError {
   const text =
     'tangolog starts threads from files of its own, which are not here: leave the package out of the ' +
-    'bundle (esbuild: --external:tangolog) and install it beside';
+    'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages, and for a standalone ' +
+    'server outputFileTracingIncludes) and install it beside, see docs/install.md';
   return new TangoError('ERR_UNSUPPORTED', text, { cause });
 }

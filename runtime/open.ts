@@ -1,8 +1,10 @@
 /** Opening a log in this process, and attaching further threads to it. */
+
 import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
+import { refuseBun } from '../actors/other-runtimes.ts';
 import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
@@ -57,6 +59,7 @@ export async function open(options: OpenOptions = {}): Promise<Tango> {
 
 /** Like open, for a subclass of Tango. */
 export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOptions): Promise<T> {
+  refuseBun();
   const directory = directoryOf(options);
   if (options.etcd !== undefined) return openClustered(Type, options);
   if (directory === undefined) return openWith(Type, options);

@@ -16,7 +16,8 @@ const schedulerMethods = Object.getPrototypeOf(scheduler) as typeof scheduler;
 const performanceMethods = Object.getPrototypeOf(nodePerformance) as typeof nodePerformance;
 
 export const performance = {
-  now: performanceMethods.now.bind(nodePerformance) as () => number,
+  // Bun has it on the object alone, and must get as far as open(), which says what is wrong.
+  now: (performanceMethods.now ?? nodePerformance.now).bind(nodePerformance) as () => number,
   eventLoopUtilization: nodePerformance.eventLoopUtilization,
 };
 

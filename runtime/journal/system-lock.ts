@@ -1,6 +1,7 @@
 /** Locks of the system on open files: gone with the process, exclusive between its threads, not inherited. */
 import { type FileHandle, open } from 'node:fs/promises';
-import { createRequire } from 'node:module';
+import { refuseDeno } from '../../actors/other-runtimes.ts';
+import { requirePackage } from '../../actors/start-thread.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 
 /** The native part of the package. Each call throws the system's error, with its code. */
@@ -55,11 +56,16 @@ export async function isLocked(path: string): Promise<boolean> {
 
 /** Loads the native part without its package, which looks elsewhere on Alpine. Throws ERR_UNSUPPORTED. */
 export function loadLocks(): SystemLocks {
+  // Deno loads it, and ends the process at the first call: `undefined symbol: uv_get_osfhandle`.
+  refuseDeno('a log in a directory', 'Deno cannot run the addon that locks it');
   const { platform, arch } = process;
   const path = `fs-native-extensions/prebuilds/${platform}-${arch}/fs-native-extensions.node`;
+  // If all of the package is missing, the reason is a bundler and not the platform.
+  requirePackage('fs-native-extensions/package.json');
   try {
-    return createRequire(import.meta.url)(path) as SystemLocks;
-  } catch (cause) {
+    return requirePackage(path) as SystemLocks;
+  } catch (error) {
+    const cause = error instanceof TangoError ? error.cause : error;
     const text = 'a log in a directory needs file locks, which Node cannot load here';
     const details = `platform=${platform} arch=${arch}: ${(cause as Error).message.split('\n')[0]}`;
     throw new TangoError('ERR_UNSUPPORTED', `${text}: ${details}`, { cause });

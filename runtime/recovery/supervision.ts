@@ -1,5 +1,6 @@
 /** Only the owner can start and end actor threads: it replaces dead ones, and ends those that stall. */
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { CAN_END_THREADS } from '../../actors/other-runtimes.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
 import {
   clearInterval,
@@ -45,8 +46,10 @@ export class Supervision {
   }
 
   begin(system: ActorThreads, link: MailboxLink): void {
-    this.#system = system;
     this.#link = link;
+    // A stalled thread that cannot be ended is left to resume.
+    if (!CAN_END_THREADS) return;
+    this.#system = system;
     const { threads, sizes } = this.#memory;
     const monitor = sizes.actorThreads - 1;
     const pulse = new Pulse(threads, monitor);

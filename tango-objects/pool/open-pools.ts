@@ -1,5 +1,6 @@
 /** The pools that were made by a Tango: whether there is room for another one, and how they end. */
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { refuseDeno } from '../../actors/other-runtimes.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { checkPoolOptions, type PoolOptions } from './pool-options.ts';
@@ -27,6 +28,7 @@ export class OpenPools {
 
   /** `attached`: threads attached to the log now. */
   open<M = TaskModule>(options: PoolOptions, attached: number): TangoPool<M> {
+    refuseDeno('a pool');
     const room = this.#attachMax - this.#expected(attached);
     const checked = checkPoolOptions(options, room);
     if (checked.maxThreads > room) {

@@ -1,8 +1,7 @@
 /** The threads of a pool. piscina starts and ends them, and each runs one task at a time. */
-import { createRequire } from 'node:module';
 import type { TransferListItem } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
-import { threadEntry } from '../../actors/start-thread.ts';
+import { requirePackage, threadEntry } from '../../actors/start-thread.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { abortedError, invalid } from '../../runtime/log/arguments.ts';
@@ -45,8 +44,7 @@ export class PoolThreads {
 
   constructor(data: PoolThreadData, sizes: PoolSizes) {
     // Loaded only now: most threads that attach to a log have no pool, and do not need it.
-    const require = createRequire(import.meta.url);
-    const { Piscina: Pool } = require('piscina') as typeof import('piscina');
+    const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
     const { minThreads, maxThreads, idleTimeoutMs, worker } = sizes;
     this.#placedSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({

@@ -25,7 +25,15 @@ import { PROGRAMS } from './programs.ts';
 
 const root = findRoot(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
-const { dependencies } = require('tangolog/package.json') as { dependencies: object };
+const {
+  dependencies,
+  peerDependencies = {},
+  peerDependenciesMeta = {},
+} = require('tangolog/package.json') as {
+  dependencies: object;
+  peerDependencies?: object;
+  peerDependenciesMeta?: Record<string, { optional?: boolean }>;
+};
 
 const packed = suite('the packed package');
 
@@ -86,10 +94,11 @@ packed('holds every file that one of its files imports, and no tests', () => {
   for (const path of files.filter((one) => /\.c?js$/.test(one))) {
     for (const { specifier } of importsOf(readFileSync(join(installed, path), 'utf8'))) {
       const target = posix.join(posix.dirname(path), specifier);
-      const name = specifier.replace(/^node:/, '').split('/')[0];
+      const name = /^(?:node:)?((?:@[^/]+\/)?[^/]*)/.exec(specifier)?.[1] ?? '';
+      const isPeer = path.startsWith('dist/adapters/') && name in peerDependencies;
       const isThere = specifier.startsWith('.')
         ? known.has(target)
-        : name in dependencies || builtinModules.includes(name);
+        : name in dependencies || isPeer || builtinModules.includes(name);
       if (!isThere) missing.push(`${path} imports ${specifier}`);
     }
   }
@@ -98,6 +107,12 @@ packed('holds every file that one of its files imports, and no tests', () => {
     /\.test\.|\.map$|\/(?:tools|examples|fixtures)\//.test(path),
   );
   assert.equal(apparatus, []);
+});
+
+packed('makes npm install none of the packages that it has adapters for', () => {
+  const isInstalled = (name: string): boolean =>
+    name in dependencies || !peerDependenciesMeta[name]?.optional;
+  assert.equal(Object.keys(peerDependencies).filter(isInstalled), []);
 });
 
 packed('is imported', async () => {
@@ -152,7 +167,10 @@ packed('has classes with the names under which they are exported', async () => {
 inLongRun(packed)('says what to do within a bundle', async () => {
   const bundler = join(dirname(require.resolve('esbuild/package.json')), 'bin', 'esbuild');
   const elsewhere = mkdtempSync(join(tmpdir(), 'tangolog-bundle-'));
-  writeFileSync(join(project, 'opens.mjs'), "import { open } from 'tangolog'; open();");
+  writeFileSync(
+    join(project, 'opens.mjs'),
+    "import { open } from 'tangolog'; open({ directory: 'd' });",
+  );
   try {
     const formats = [
       ['cjs', 'opens.cjs'],

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
+import { refuseDeno } from '../../../actors/other-runtimes.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { checkInteger, checkKeys, invalid } from '../../log/arguments.ts';
 
@@ -41,6 +42,8 @@ const PREFIX_BYTES_MAX = 512;
 
 /** Throws ERR_INVALID_ARGUMENT with the option's name, its value and what is allowed. */
 export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
+  // The gateway tells the other threads by monotonicMs() until when the lease holds.
+  refuseDeno('a log in etcd', 'the threads of Deno have no common clock');
   if (typeof options !== 'object' || options === null) throw invalid('etcd', options, 'an object');
   checkKeys('etcd', options, KEYS);
   const tls = checkTls(options);

@@ -7,7 +7,11 @@ const CLASSES = ['Object', 'Array', 'Map', 'Set', 'Date', 'RegExp', ...BYTE_CLAS
 export type ValueClass = (typeof CLASSES)[number];
 
 /** By prototype; null: none of them. */
-const known = new WeakMap<object, ValueClass | null>([[Buffer.prototype, 'Buffer']]);
+const known = new WeakMap<object, ValueClass | null>([
+  [Buffer.prototype, 'Buffer'],
+  // Next.js makes a function of its own the constructor of all dates.
+  [Date.prototype, 'Date'],
+]);
 
 /** An object without a prototype is plain. undefined: a class that cannot be stored. */
 export function classOf(value: object): ValueClass | undefined {
