@@ -1,7 +1,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { JobEntry } from './job-entry.ts';
 import type { JobTerms } from './job-operation.ts';
-import { type JobEntry, JobTable, THREAD_ENDED } from './job-table.ts';
+import { JobTable, THREAD_ENDED } from './job-table.ts';
 
 const table = suite('job table');
 
@@ -20,7 +21,7 @@ function taken<T>(jobs: JobTable<T>, now: number, worker = ANNE): JobEntry<T> {
   return job;
 }
 
-const keysOf = (jobs: JobTable<unknown>, state: 'waiting' | 'running' | 'failed'): string[] =>
+const keysOf = (jobs: JobTable<number>, state: 'waiting' | 'running' | 'failed'): string[] =>
   Array.from(jobs.list(state), ({ key }) => key);
 
 table('the highest priority comes first, then the job that is due longest', () => {

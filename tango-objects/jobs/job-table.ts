@@ -10,8 +10,9 @@
  */
 import { requirePackage } from '../../actors/start-thread.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import { contentOf, type Kept, keep, shown } from '../kept-value.ts';
+import { contentOf, keep, shown } from '../kept-value.ts';
 import { compareKeys } from '../key-order.ts';
+import { changed, type JobEntry, NewJob, type Next } from './job-entry.ts';
 import type { JobTerms, Run } from './job-operation.ts';
 
 type Tree<K, V> = import('sorted-btree').default<K, V>;
@@ -25,30 +26,6 @@ const FAILED_MAX = 1000;
 const PAUSES_MAX = 256;
 export const THREAD_ENDED = 'the thread that ran it has ended';
 
-/** What was added under the key of a job that runs, and waits for its end. */
-interface Next<T> {
-  readonly data: Kept<T>;
-  readonly terms: JobTerms;
-  readonly dueAt: number;
-}
-
-export interface JobEntry<T> extends Next<T> {
-  readonly key: string;
-  /** The jobs of the object are numbered as they are added. */
-  readonly number: number;
-  /** When it was to run, however often it is tried again: the times of a job that repeats count from here. */
-  readonly plannedAt: number;
-  /** How often a thread has taken it. */
-  readonly attempt: number;
-  /** The thread that runs it; undefined: none. */
-  readonly worker: SessionId | undefined;
-  readonly next: Next<T> | undefined;
-  /** Why the last attempt has failed. */
-  readonly error: string | undefined;
-  /** Its place among the failed jobs; undefined: it is none. */
-  readonly failure: number | undefined;
-}
-
 /** A job that no thread runs, as it is exported and imported. */
 export interface SavedJob<T> {
   readonly key: string;
@@ -61,13 +38,12 @@ export interface SavedJob<T> {
   readonly isFailed: boolean;
 }
 
-/** Where a waiting job is in the line. */
-type Place = readonly [priority: number, dueAt: number, number: number];
 type Running = readonly [worker: SessionId, key: string];
 
 export class JobTable<T> {
   readonly #jobs: Tree<string, JobEntry<T>>;
-  readonly #waiting: Tree<Place, string>;
+  /** In the order in which they are taken. */
+  readonly #waiting: Tree<JobEntry<T>, undefined>;
   readonly #running: Tree<Running, true>;
   readonly #failed: Tree<number, string>;
   #added = 0;
@@ -89,7 +65,7 @@ export class JobTable<T> {
     }
     const { default: BTree } = requirePackage('sorted-btree') as typeof import('sorted-btree');
     this.#jobs = new BTree<string, JobEntry<T>>(undefined, compareKeys);
-    this.#waiting = new BTree<Place, string>(undefined, comparePlaces);
+    this.#waiting = new BTree<JobEntry<T>, undefined>(undefined, comparePlaces);
     this.#running = new BTree<Running, true>(undefined, compareRunning);
     this.#failed = new BTree<number, string>(undefined, compareKeys);
   }
@@ -111,26 +87,25 @@ export class JobTable<T> {
   }
 
   *list(state: 'waiting' | 'running' | 'failed'): Iterable<JobEntry<T>> {
+    if (state === 'waiting') return yield* this.#waiting.keys();
     const keys =
       state === 'running'
         ? Array.from(this.#running.keys(), ([, key]) => key)
-        : (state === 'waiting' ? this.#waiting : this.#failed).values();
+        : this.#failed.values();
     for (const key of keys) yield this.#jobs.get(key)!;
   }
 
   /** When the next job is due; Infinity: none waits. */
   firstDue(): number {
     let first = Number.POSITIVE_INFINITY;
-    for (const [, dueAt] of this.#firsts()) first = Math.min(first, dueAt);
+    for (const { dueAt } of this.#firsts()) first = Math.min(first, dueAt);
     return first;
   }
 
   /** The job that a thread would take now: of the highest priority that has one, the longest due. */
   next(worker: SessionId, now: number): JobEntry<T> | undefined {
     if (this.isPaused(incarnationOf(worker))) return undefined;
-    for (const place of this.#firsts()) {
-      if (place[1] <= now) return this.#jobs.get(this.#waiting.get(place)!);
-    }
+    for (const job of this.#firsts()) if (job.dueAt <= now) return job;
     return undefined;
   }
 
@@ -186,18 +161,18 @@ export class JobTable<T> {
   add(key: string, data: T, terms: JobTerms, dueAt: number): void {
     const next = { data: keep(data), terms, dueAt };
     const job = this.#jobs.get(key);
-    if (job?.worker !== undefined) this.#set({ ...job, next: merged(job.next, next) });
+    if (job?.worker !== undefined) this.#set(changed(job, { next: merged(job.next, next) }));
     else if (job === undefined || job.failure !== undefined) this.#begin(key, next);
     else {
       const plannedAt = Math.min(job.plannedAt, dueAt);
-      this.#set({ ...job, ...merged(job, next), plannedAt });
+      this.#set(changed(job, { ...merged(job, next), plannedAt }));
     }
   }
 
   take(worker: SessionId, now: number): JobEntry<T> | undefined {
     const job = this.next(worker, now);
     if (job === undefined) return undefined;
-    const taken = { ...job, worker, attempt: job.attempt + 1 };
+    const taken = changed(job, { worker, attempt: job.attempt + 1 });
     this.#set(taken);
     return taken;
   }
@@ -222,7 +197,7 @@ export class JobTable<T> {
   giveBack(run: Run): boolean {
     if (!this.isRunning(run)) return false;
     const job = this.#jobs.get(run[0])!;
-    this.#wait({ ...job, attempt: job.attempt - 1 });
+    this.#wait(changed(job, { attempt: job.attempt - 1 }));
     return true;
   }
 
@@ -282,23 +257,22 @@ export class JobTable<T> {
     const [key, number, attempt, worker, error, failure, own, next] = values;
     const later = next === undefined ? undefined : nextOf<T>(next);
     const plannedAt = (own as number[])[OWN_PLANNED_AT];
-    const job = { key, number, plannedAt, attempt, worker, error, failure };
-    this.#set({ ...job, next: later, ...nextOf<T>(own) });
+    const job = new NewJob(key, number, nextOf<T>(own));
+    this.#set(changed(job, { plannedAt, attempt, worker, error, failure, next: later }));
   }
 
-  /** The place of the earliest job of each priority, the highest priority first. */
-  *#firsts(): Iterable<Place> {
-    for (let at = this.#waiting.minKey(); at !== undefined; ) {
-      yield at;
-      at = this.#waiting.nextHigherKey([at[0], Infinity, Infinity]);
+  /** The earliest job of each priority, the highest priority first. */
+  *#firsts(): Iterable<JobEntry<T>> {
+    const lowest = this.#waiting.maxKey()?.terms.priority;
+    for (let job = this.#waiting.minKey(); job !== undefined; ) {
+      yield job;
+      if (job.terms.priority === lowest) return;
+      job = this.#waiting.nextHigherKey(changed(job, { dueAt: Number.POSITIVE_INFINITY }));
     }
   }
 
   #begin(key: string, next: Next<T>): void {
-    const number = ++this.#added;
-    const [worker, error, failure] = [undefined, undefined, undefined];
-    const job = { key, number, plannedAt: next.dueAt, attempt: 0, worker, error, failure };
-    this.#set({ ...next, ...job, next: undefined });
+    this.#set(new NewJob(key, ++this.#added, next));
   }
 
   /** What follows a job that has ended for good: what was added meanwhile, or its next time. */
@@ -318,13 +292,13 @@ export class JobTable<T> {
     const { retries, backoffMs, everyMs } = job.terms;
     if (job.attempt <= retries) {
       const pauseMs = Math.min(backoffMs * 2 ** Math.min(job.attempt - 1, DOUBLINGS_MAX), HOUR_MS);
-      return this.#wait({ ...job, error, dueAt: now + pauseMs });
+      return this.#wait(changed(job, { error, dueAt: now + pauseMs }));
     }
     if (job.next !== undefined || everyMs !== undefined) {
       this.#remove(job);
       return this.#goOn(job, now);
     }
-    this.#set({ ...job, worker: undefined, error, failure: ++this.#failures });
+    this.#set(changed(job, { worker: undefined, error, failure: ++this.#failures }));
     if (this.#failed.size > FAILED_MAX) {
       this.#remove(this.#jobs.get(this.#failed.get(this.#failed.minKey()!)!)!);
     }
@@ -332,8 +306,8 @@ export class JobTable<T> {
 
   /** The job waits again, with what was added while it ran. */
   #wait(job: JobEntry<T>): void {
-    const waits = { ...job, worker: undefined, next: undefined };
-    this.#set(job.next === undefined ? waits : { ...waits, ...merged(job, job.next) });
+    const added = job.next && merged(job, job.next);
+    this.#set(changed(job, { ...added, worker: undefined, next: undefined }));
   }
 
   #set(job: JobEntry<T>): void {
@@ -342,19 +316,15 @@ export class JobTable<T> {
     this.#jobs.set(job.key, job);
     if (job.worker !== undefined) this.#running.set([job.worker, job.key], true);
     else if (job.failure !== undefined) this.#failed.set(job.failure, job.key);
-    else this.#waiting.set(placeOf(job), job.key);
+    else this.#waiting.set(job, undefined);
   }
 
   #remove(job: JobEntry<T>): void {
     this.#jobs.delete(job.key);
     if (job.worker !== undefined) this.#running.delete([job.worker, job.key]);
     else if (job.failure !== undefined) this.#failed.delete(job.failure);
-    else this.#waiting.delete(placeOf(job));
+    else this.#waiting.delete(job);
   }
-}
-
-function placeOf<T>({ terms, dueAt, number }: JobEntry<T>): Place {
-  return [terms.priority, dueAt, number];
 }
 
 function merged<T>(before: Next<T> | undefined, { data, terms, dueAt }: Next<T>): Next<T> {
@@ -373,8 +343,12 @@ function nextOf<T>(list: readonly unknown[]): Next<T> {
   return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs } };
 }
 
-function comparePlaces(one: Place, other: Place): number {
-  return other[0] - one[0] || compareKeys(one[1], other[1]) || compareKeys(one[2], other[2]);
+function comparePlaces<T>(one: JobEntry<T>, other: JobEntry<T>): number {
+  return (
+    other.terms.priority - one.terms.priority ||
+    one.dueAt - other.dueAt ||
+    one.number - other.number
+  );
 }
 
 function compareRunning(one: Running, other: Running): number {

@@ -1,8 +1,8 @@
 /** A job, as the function that does it gets it. */
 import { TangoError } from '../../actors/tango-error.ts';
 import { ownCopyOf } from '../kept-value.ts';
+import type { JobEntry } from './job-entry.ts';
 import type { Run } from './job-operation.ts';
-import type { JobEntry } from './job-table.ts';
 
 /** How a job ends before its function does. False: the thread no longer has it. */
 export interface JobEnd {

@@ -17,6 +17,7 @@ import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-ses
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { shown } from '../kept-value.ts';
 import { Job } from './job.ts';
+import type { JobEntry } from './job-entry.ts';
 import {
   ADD,
   DELETE,
@@ -31,7 +32,7 @@ import {
   TAKE,
 } from './job-operation.ts';
 import { checkJob, checkKey, checkMs, type JobOptions } from './job-options.ts';
-import { type JobEntry, JobTable, type SavedJob } from './job-table.ts';
+import { JobTable, type SavedJob } from './job-table.ts';
 import { JobWorkers } from './job-workers.ts';
 
 /** What a change that takes jobs depends on. */

@@ -53,7 +53,7 @@ async function workUntil<T>(
   await within(LATEST_MS, 'the end of the work', work);
 }
 
-const isEmpty = (jobs: TangoJobs) => (): true | undefined => {
+const isEmpty = (jobs: Pick<TangoJobs, 'stats'>) => (): true | undefined => {
   const { waiting, running } = jobs.stats();
   return waiting + running === 0 || undefined;
 };
