@@ -13,6 +13,7 @@ import { LockLines } from './lock-lines.ts';
 import { END_SESSION, LockTable, REQUEST } from './lock-table.ts';
 import type { Tango } from './tango.ts';
 import type { TangoLock } from './tango-lock.ts';
+import { chosen } from './testing/chosen-cases.ts';
 import type { LockOrder } from './testing/lock-worker.ts';
 import { codeOf, OpenedLogs } from './testing/opened-logs.ts';
 import { attachScripted, updateOf } from './testing/scripted-tango.ts';
@@ -20,7 +21,7 @@ import { attachScripted, updateOf } from './testing/scripted-tango.ts';
 const LOCK_WORKER = new URL(`./testing/lock-worker${extname(import.meta.url)}`, import.meta.url);
 const LATEST_MS = 20_000;
 
-const locks = suite('lock');
+const locks = chosen(suite('lock'));
 const logs = new OpenedLogs({ logBytes: 1 << 20 });
 const workers: Worker[] = [];
 
@@ -34,8 +35,9 @@ async function start(
   tango: Tango,
   what: LockOrder['what'],
   shared = new SharedArrayBuffer(4),
+  permits = 1,
 ): Promise<{ worker: Worker; first: unknown }> {
-  const order: LockOrder = { handle: tango.handle, lock: 'l', what, shared };
+  const order: LockOrder = { handle: tango.handle, lock: 'l', what, shared, permits };
   const worker = new Worker(LOCK_WORKER, { workerData: order });
   workers.push(worker);
   return { worker, first: await messageOf(worker) };
@@ -104,6 +106,8 @@ locks('has as many holders as permits, each with a token of its own', async () =
   assert.is(await lock.tryAcquire(), undefined);
   const asked = its.acquire();
   await inLine(lock, 1);
+  await Promise.race([asked, tango.sync()]);
+  assert.is(lock.holders.length, 2);
   const waits = [asked, lock.acquire()];
   await inLine(lock, 2);
   assert.ok(await second.release());
@@ -118,6 +122,20 @@ locks('has as many holders as permits, each with a token of its own', async () =
   assert.equal([fourth.token, first.isHeld, late.holder?.token], [4, true, 1]);
   await first.release();
   assert.equal((await late.tryAcquire())?.token, 5);
+});
+
+locks('passes on the permit of a thread that is killed, and no other', async () => {
+  const tango = await logs.open();
+  const lock = await tango.lock('l', { permits: 2 });
+  const own = await lock.acquire();
+  const { worker } = await start(tango, 'hold', undefined, 2);
+  const [next, last] = [lock.acquire(), lock.acquire()];
+  await inLine(lock, 2);
+  await worker.terminate();
+  assert.is((await within(LATEST_MS, 'the permit of the dead thread', next)).token, 3);
+  assert.equal([lock.holders.map(({ token }) => token), lock.waiting], [[1, 3], 1]);
+  await own.release();
+  assert.is((await last).token, 4);
 });
 
 locks('has one number of permits while it is in use', async () => {

@@ -448,4 +448,25 @@ rules('a view that has the beginning goes on from a history that begins there', 
   assert.is(lagging.text, 'a b c');
 });
 
+rules('a view finds a checkpoint, wherever the next one and its trim overtake it', async () => {
+  const { tango, keeper, writer } = await world();
+  const counter = await keeper.counter('a');
+  let [sum, limitBefore, loadsLeft] = [0, 0, 0];
+  const compact = (): void => {
+    writer.write(updateOf(A, 1));
+    const covered = tango.log.tailSync();
+    writer.writeCheckpoint({ covered, limit: covered, limitBefore, aborted: [] }, [[A, ++sum]]);
+    writer.trim(covered);
+    limitBefore = covered;
+  };
+  keeper.beforeTrimMark(() => --loadsLeft === 0 && compact());
+  for (let loads = 1; loadsLeft <= 0; loads++) {
+    compact();
+    loadsLeft = loads;
+    const least = sum;
+    assert.ok(counter.value >= least, `overtaken before load ${loads}`);
+  }
+  loadsLeft = 0;
+});
+
 rules.run();

@@ -7,6 +7,7 @@ import { blockUntilTold } from '../../shared-memory/testing/block.ts';
 export interface LockOrder {
   readonly handle: TangoHandle;
   readonly lock: string;
+  readonly permits?: number;
   /**
    * How often to add one to `shared` under the lock, as a thread that is alone may; or what to do with it
    * once: 'stall' stands still until it is told by `shared`.
@@ -15,9 +16,9 @@ export interface LockOrder {
   readonly shared: SharedArrayBuffer;
 }
 
-async function run({ handle, lock: name, what, shared }: LockOrder): Promise<void> {
+async function run({ handle, lock: name, permits, what, shared }: LockOrder): Promise<void> {
   const tango = await attach(handle);
-  const lock = await tango.lock(name);
+  const lock = await tango.lock(name, { permits });
   const words = new Int32Array(shared);
   if (typeof what === 'number') {
     for (let i = 0; i < what; i++) {

@@ -378,6 +378,18 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [CALLS, 'in which they were made: mailbox'],
   },
   {
+    what: 'a lock has a holder more than permits',
+    file: 'tango-objects/lock-lines',
+    edits: [['holds = line.length < line.permits', 'holds = line.length <= line.permits']],
+    seenBy: ['tango-objects/tango-lock', 'as many holders as permits'],
+  },
+  {
+    what: 'checkpoints are compared with a later trim mark',
+    file: 'runtime/objects/playback/playback',
+    edits: [['all.furthest(', 'all.from(this.#client.memory.sequencer.trimMark()).furthest(']],
+    seenBy: ['tango-objects/testing/checkpoint-rules', 'its trim overtake it'],
+  },
+  {
     what: 'a thread may finish a job that it has lost',
     file: JOB_TABLE,
     edits: [[' && job.attempt === attempt', '']],

@@ -143,6 +143,16 @@ export class ScriptedTango extends Tango {
     });
   }
 
+  /** Calls `before` each time that this client is about to load the trim mark. */
+  beforeTrimMark(before: () => void): void {
+    const { sequencer } = this.#parts.memory;
+    const load = sequencer.trimMark.bind(sequencer);
+    sequencer.trimMark = () => {
+      before();
+      return load();
+    };
+  }
+
   /** Calls `before` right before this client's next append that waits for nothing. */
   beforeAppendAtOnce(before: () => void): void {
     const { lanes } = this.#parts.link.client;

@@ -65,7 +65,7 @@ table('finds what a look at each record finds, in whatever order they were learn
         assert.is(learnt.limitAt(at), Math.max(first?.limitBefore ?? 0, ...below));
         const covering = records.filter(({ covered }) => covered <= at);
         const furthest = Math.max(-1, ...covering.map(({ covered }) => covered));
-        assert.is(learnt.furthest(at, 0)?.covered ?? -1, furthest);
+        assert.is(learnt.furthest(at)?.covered ?? -1, furthest);
         const judges = records.filter(
           ({ limit, limitBefore, covered }) => at >= Math.max(limit, limitBefore) && at < covered,
         );
@@ -92,7 +92,11 @@ table('forgets what is trimmed, but no limit that applies to what is left', () =
         const rest = learnt.from(trimmed);
         for (let at = trimmed; at < SPAN + 100; at += 3) {
           assert.is(rest.limitAt(at), learnt.limitAt(at));
-          assert.equal(rest.furthest(at, trimmed), learnt.furthest(at, trimmed));
+          const left = records.filter((one) => one.position >= trimmed && one.covered <= at);
+          assert.is(
+            rest.furthest(at)?.covered ?? -1,
+            Math.max(-1, ...left.map((one) => one.covered)),
+          );
         }
       },
     ),
@@ -113,7 +117,7 @@ table('a thread that comes after a trim knows the limits that applied before it'
           if (one.position >= trimmed) rest.add(one);
         }
         // It begins there.
-        const begin = rest.furthest(Number.POSITIVE_INFINITY, trimmed)?.covered ?? 0;
+        const begin = rest.furthest(Number.POSITIVE_INFINITY)?.covered ?? 0;
         for (let at = begin; at < SPAN + 100; at++) assert.is(rest.limitAt(at), whole.limitAt(at));
       },
     ),
@@ -138,7 +142,7 @@ table('looks at few of many records', () => {
     learnt.add(Object.defineProperties(one, Object.getOwnPropertyDescriptors(counted)) as never);
   }
   looks = 0;
-  assert.is(learnt.furthest(10 * COUNT - 5, 0)?.position, 10 * (COUNT - 1) + 1);
+  assert.is(learnt.furthest(10 * COUNT - 5)?.position, 10 * (COUNT - 1) + 1);
   assert.is(learnt.verdictOf(COUNT, 0), undefined);
   assert.ok(looks > 0 && looks < 50, `looked at ${looks} of ${COUNT}`);
 });

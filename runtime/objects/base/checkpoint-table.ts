@@ -69,13 +69,9 @@ export class CheckpointTable {
     return undefined;
   }
 
-  /** The checkpoint that covers most of the log, and at most `most` of it; its record is not below `from`. */
-  furthest(most: Position, from: Position): PlacedVerdicts | undefined {
-    const all = this.#byCovered;
-    for (let i = this.#countCovering(most) - 1; i >= 0; i--) {
-      if (all[i].position >= from) return all[i];
-    }
-    return undefined;
+  /** The checkpoint that covers most of the log, and at most `most` of it. */
+  furthest(most: Position): PlacedVerdicts | undefined {
+    return this.#byCovered[this.#countCovering(most) - 1];
   }
 
   /** A table of all records in this one and in `others`, for what is judged by this one. */

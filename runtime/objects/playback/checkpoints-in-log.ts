@@ -30,7 +30,10 @@ function foundOf(client: LogClient): Found {
   return found;
 }
 
-/** All checkpoints that are not trimmed. */
+/**
+ * All checkpoints that were not trimmed at one moment. Compare them with no later trim mark: that may be
+ * above all of them, because of a checkpoint that is not among them.
+ */
 export function* checkpointsInLog(
   client: LogClient,
   loader: EntryLoader,
@@ -42,9 +45,8 @@ export function* checkpointsInLog(
     try {
       yield* learn(client, loader, found, trimmed);
       found.table = found.table.from(trimmed);
-      // All that were known may have been replaced, and trimmed, before they were read.
-      const newest = found.table.furthest(Number.POSITIVE_INFINITY, sequencer.trimMark());
-      if (newest !== undefined || sequencer.trimMark() === trimmed) return found.table;
+      // Otherwise some may have been replaced, and trimmed, before they were read.
+      if (sequencer.trimMark() === trimmed) return found.table;
     } catch (error) {
       if (!isTrimmedError(error) || sequencer.trimMark() === trimmed) throw error;
     }
@@ -57,7 +59,7 @@ export function* newestCheckpoint(
   loader: EntryLoader,
 ): Procedure<PlacedVerdicts | undefined> {
   const all = yield* checkpointsInLog(client, loader);
-  return all.furthest(Number.POSITIVE_INFINITY, client.memory.sequencer.trimMark());
+  return all.furthest(Number.POSITIVE_INFINITY);
 }
 
 /** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim has overtaken it. */

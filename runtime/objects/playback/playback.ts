@@ -372,7 +372,7 @@ export class Playback {
     for (let before: Position = -1; ; ) {
       const all = yield* checkpointsInLog(this.#client, this.loader);
       this.#judge.learnAll(all);
-      const found = all.furthest(most, this.#client.memory.sequencer.trimMark());
+      const found = all.furthest(most);
       if (found === undefined || found.covered <= this.position) return false;
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
