@@ -1,5 +1,6 @@
 /** Opening a log in this process, and attaching further threads to it. */
 
+import { isMainThread } from 'node:worker_threads';
 import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
@@ -14,8 +15,10 @@ import { TangoError } from '../actors/tango-error.ts';
 import { monitorPlace, Watched } from '../actors/watch.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
+import { setTimeout } from '../shared-memory/real-time.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
+import type { StorePlace } from './journal/caller-step.ts';
 import type { FileIdentity } from './journal/disk-folder.ts';
 import type { Recovered } from './journal/kept-store.ts';
 import { abortedError, checkKeys } from './log/arguments.ts';
@@ -163,14 +166,21 @@ export async function openWith<T extends Tango>(
     const registrar = await Registrar.listen(memory, flight, owner + 1);
     leavings.push(() => registrar.close());
     const own = { memory, kind, flight, thread: owner, incarnation, times, waitsForDisk };
-    const { link, watched } = await linked(own, watch, leavings);
+    const place = directory && store?.file ? { directory, file: store.file } : undefined;
+    const { link, watched } = await linked(own, watch, place, leavings);
     supervision.begin(system, link);
     // As after a failover: what was read says what the next entries of each stream follow.
     if (store !== undefined) await link.run(buildSequencer(link.client, new Deadline(link.client)));
     const { compactAt } = checked;
     const shared = { buffers, link: kind, times, compactAt, waitsForDisk, watch };
     const tango = new Type({
-      handle: { tangolog: 1, ...shared, registrar: registrar.address },
+      // Other threads may outlive an owner that is a worker, and its lock on the directory.
+      handle: {
+        tangolog: 1,
+        ...shared,
+        store: isMainThread ? place : undefined,
+        registrar: registrar.address,
+      },
       memory,
       link,
       system,
@@ -179,6 +189,7 @@ export async function openWith<T extends Tango>(
       recovered,
       closeShared: async () => {
         forgetEnd(tango);
+        await untilPenIsBack(memory);
         supervision.end();
         // Attached threads are told first, so that their operations end with ERR_CLOSED.
         await registrar.close();
@@ -202,16 +213,28 @@ type Leavings = (() => unknown)[];
 async function linked(
   own: Omit<MailboxLinkOptions, 'repair' | 'gateway'>,
   watch: SocketAddress,
+  store: StorePlace | undefined,
   leavings: Leavings,
 ): Promise<{ readonly link: MailboxLink; readonly watched: Watched }> {
   const { memory, thread, incarnation } = own;
   // Loaded only where the log follows that of a cluster.
   const cluster = memory.processes && (await import('./cluster/gateway-calls.ts'));
-  const link = new MailboxLink({ ...own, repair, gateway: cluster?.gatewayOf });
+  const steps =
+    store && own.kind === 'direct' ? await import('./journal/caller-step.ts') : undefined;
+  const ownStep = store && steps?.callerSteps(store);
+  const link = new MailboxLink({ ...own, repair, ownStep, gateway: cluster?.gatewayOf });
   leavings.push(() => link.leave());
   const watched = new Watched(monitorPlace(memory, watch), thread, incarnation);
   leavings.push(() => watched.leave());
   return { link, watched };
+}
+
+/** AFTER the log was marked as closed, and BEFORE attached threads count as gone: one may be writing. */
+async function untilPenIsBack({ journalPen, threads }: LogMemory): Promise<void> {
+  const holder = journalPen.holder();
+  while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+  }
 }
 
 /** The log is closed. Throws if changes are lost that no call has waited for. */
@@ -265,7 +288,7 @@ export async function attachAs<T extends Tango>(
     const memory = new LogMemory(buffers);
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times, waitsForDisk };
-    const { link, watched } = await linked(own, handle.watch, leavings);
+    const { link, watched } = await linked(own, handle.watch, handle.store, leavings);
     leave = () => watched.leave();
     // BEFORE any thread may have to wait for this one: its death in flight must be noticed.
     await link.holding(watched.introduced);

@@ -4,6 +4,7 @@ import type { ActorSystem } from '../actors/actor-system.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import type { LogBuffers, LogMemory } from '../actors/log-memory.ts';
 import type { Watched } from '../actors/watch.ts';
+import type { StorePlace } from './journal/caller-step.ts';
 import type { Recovered } from './journal/kept-store.ts';
 import { invalid } from './log/arguments.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
@@ -24,6 +25,8 @@ export interface TangoHandle {
   readonly compactAt: number;
   /** Whether callers are told only what is on the disk. */
   readonly waitsForDisk?: boolean;
+  /** undefined: attached threads leave the store's file to the journal. */
+  readonly store?: StorePlace | undefined;
   readonly registrar: SocketAddress;
   readonly watch: SocketAddress;
 }

@@ -1,8 +1,8 @@
-/** What the journal has done for a log. The thread with the file writes it, for the stats of all threads. */
+/** What the journal has done for a log. The thread with the pen writes it, for the stats of all threads. */
 import { JOURNAL_FIGURES_OFFSET } from './sequencer-layout.ts';
 
 const [SYNCS, BYTES, SLOWEST_MS, FILE_BYTES, LACKS_END, TOLD_EARLY] = [0, 1, 2, 3, 4, 5];
-const COUNT = 6;
+const [LAST_MS, COUNT] = [6, 7];
 
 export class JournalFigures {
   readonly #figures: Float64Array;
@@ -21,6 +21,7 @@ export class JournalFigures {
   synced(bytes: number, ms: number, fileBytes: number): void {
     this.#figures[SYNCS]++;
     this.#figures[BYTES] += bytes;
+    this.#figures[LAST_MS] = ms;
     this.#figures[SLOWEST_MS] = Math.max(this.#figures[SLOWEST_MS], ms);
     this.#figures[FILE_BYTES] = fileBytes;
   }
@@ -51,6 +52,10 @@ export class JournalFigures {
 
   get bytes(): number {
     return this.#figures[BYTES];
+  }
+
+  get lastMs(): number {
+    return this.#figures[LAST_MS];
   }
 
   get slowestMs(): number {

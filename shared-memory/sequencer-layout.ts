@@ -21,8 +21,8 @@
  *      | durable mark (64 bit): every position below it is on disk ·   |
  *      | grant limit (64 bit): no position at or above it is granted · |
  *      | refused: why none is, 0: they are · whether the log is on     |
- *      | disk · the journal's figures: 6 doubles                       |  the thread with the pen
- *  520 +---------------------------------------------------------------+
+ *      | disk · the journal's figures: 7 doubles                       |  the thread with the pen
+ *  528 +---------------------------------------------------------------+
  *      | the pen, and where the file ends (journal-pen.ts)             |
  *  640 +---------------------------------------------------------------+
  *      | history start (64 bit) · streams known                        |  under the lock
@@ -64,7 +64,7 @@ export const REFUSED = 464 / WORD_BYTES;
 export const KEPT = 468 / WORD_BYTES;
 /** For people: journal-figures.ts. */
 export const JOURNAL_FIGURES_OFFSET = 472;
-export const JOURNAL_PEN_OFFSET = 520;
+export const JOURNAL_PEN_OFFSET = 528;
 export const HISTORY_START = 640 / LONG_BYTES;
 export const STREAMS_KNOWN = 648 / WORD_BYTES;
 export const STREAM_INDEX_OFFSET = 704;

@@ -27,6 +27,11 @@ export function isFull({ code = '' }: NodeJS.ErrnoException): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code);
 }
 
+/** After such an error it is unknown what the disk has. */
+export function isFailedSync(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).syscall === 'fdatasync';
+}
+
 export function writeWhole(file: JournalFile, bytes: Uint8Array, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     done += file.write(done === 0 ? bytes : bytes.subarray(done), at + done);

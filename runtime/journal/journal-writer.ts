@@ -1,22 +1,13 @@
 /** Each batch is synced before the next. After a death or an error, the same positions are written again. */
+import type { BatchEnd } from '../../shared-memory/journal-pen.ts';
 import { BATCH_HEADER_BYTES, type BatchHead, type BatchWriter } from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';
 import { placeOf, type Segment, Segments } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** Where a journal ends: what the next batch follows. */
-export interface JournalEnd {
+export interface JournalEnd extends BatchEnd {
   readonly segments: readonly Segment[];
-  /** In the last segment, from its beginning. */
-  readonly offset: number;
-  /** Of the last batch; 0: there is none. */
-  readonly number: number;
-  readonly checksum: number;
-  /** Where in the file the last batch begins. */
-  readonly last: number;
-  /** First position that no batch has. */
-  readonly mark: number;
-  readonly trimMark: number;
 }
 
 export const EMPTY: JournalEnd = {
@@ -29,22 +20,36 @@ export const EMPTY: JournalEnd = {
   trimMark: 0,
 };
 
+/** The checksum that a writer has just read back. */
+const FOUND = new Uint32Array(1);
+const FOUND_BYTES = new Uint8Array(FOUND.buffer);
+
 /** What is at the path of the store is not what was opened there. */
 export class StoreReplaced extends Error {}
 
 export class JournalWriter {
   readonly #file: JournalFile;
   readonly #shape: StoreShape;
-  readonly #segments: Segments;
-  #end: Omit<JournalEnd, 'segments'>;
+  readonly segments: Segments;
+  #end: BatchEnd;
 
   /** `end` is what a JournalReader has found: it has put that on the disk. */
   constructor(file: JournalFile, shape: StoreShape, end: JournalEnd) {
     this.#file = file;
     this.#shape = shape;
-    this.#segments = new Segments(file, shape.segmentBytes, end.segments);
-    this.#segments.trimmedTo(end.trimMark);
+    this.segments = new Segments(file, shape.segmentBytes, end.segments);
+    this.segments.trimmedTo(end.trimMark);
     this.#end = end;
+  }
+
+  get end(): BatchEnd {
+    return this.#end;
+  }
+
+  /** Another writer has put batches into the same segment, and synced them. */
+  goOnFrom(end: BatchEnd): void {
+    this.#end = end;
+    this.segments.trimmedTo(end.trimMark);
   }
 
   get mark(): number {
@@ -57,12 +62,12 @@ export class JournalWriter {
   }
 
   get bytes(): number {
-    return placeOf(this.#segments.count, this.#shape.segmentBytes);
+    return placeOf(this.segments.count, this.#shape.segmentBytes);
   }
 
   /** Bytes that the next batch may have: what is left of the segment if `wanted` fit, or a whole one. */
   roomFor(wanted: number): number {
-    const left = this.#left();
+    const left = this.left;
     return left >= BATCH_HEADER_BYTES + wanted ? left : this.#shape.segmentBytes;
   }
 
@@ -74,16 +79,17 @@ export class JournalWriter {
   write(batch: BatchWriter, head: Pick<BatchHead, 'trimMark' | 'threads' | 'window'>): number {
     const { number, checksum: before, mark: first } = this.#end;
     if (number > 0 && !this.#hasLast()) throw new StoreReplaced();
-    if (batch.bytes > this.#left()) {
-      this.#segments.next(first, head.trimMark);
+    if (batch.bytes > this.left) {
+      this.segments.next(first, head.trimMark);
       // From now on, even if the batch fails: it may be whole all the same, and the one that is written in
       // its place has the same number.
       this.#end = { ...this.#end, offset: 0 };
     }
     const { offset } = this.#end;
-    const place = (this.#segments.place ?? 0) + offset;
-    const segments = this.#segments.count;
-    const whole = { ...head, number: number + 1, before, first, segments };
+    const place = placeOf(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
+    const segments = this.segments.count;
+    const { trimMark, threads, window } = head;
+    const whole = { trimMark, threads, window, number: number + 1, before, first, segments };
     const bytes = batch.finish(this.#shape.id, place, whole);
     writeWhole(this.#file, bytes, place);
     this.#file.sync();
@@ -96,17 +102,17 @@ export class JournalWriter {
       trimMark: head.trimMark,
     };
     // AFTER the sync: a segment is written over only if the disk knows that it is trimmed.
-    this.#segments.trimmedTo(head.trimMark);
+    this.segments.trimmedTo(head.trimMark);
     return bytes.length;
   }
 
   #hasLast(): boolean {
-    const found = new Uint32Array(1);
-    this.#file.read(new Uint8Array(found.buffer), this.#end.last);
-    return found[0] === this.#end.checksum >>> 0;
+    const count = this.#file.read(FOUND_BYTES, this.#end.last);
+    return count === FOUND_BYTES.length && FOUND[0] === this.#end.checksum >>> 0;
   }
 
-  #left(): number {
-    return this.#segments.place === undefined ? 0 : this.#shape.segmentBytes - this.#end.offset;
+  /** Bytes of the segment that is written to. */
+  get left(): number {
+    return this.segments.index === undefined ? 0 : this.#shape.segmentBytes - this.#end.offset;
   }
 }

@@ -1,31 +1,32 @@
 /**
  * The journal: follows the log and keeps it on disk. It has a thread of its own, which waits for the disk.
- *
- *   next decided positions, in order ──▶ one batch ──▶ write ──▶ sync ──▶ durable mark ──▶ waiting threads
- *
- * It looks at the log like any reader, in flight; for the disk it waits outside of flights. All that a
- * successor needs is in the file.
+ * It looks at the log like any reader, in flight; for the disk it waits outside of flights. While no thread
+ * waits for it, it leaves the pen to callers (caller-step.ts). All that a successor needs is in the file.
  */
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { nextWindow } from './grant-windows.ts';
-import { isFull } from './journal-folder.ts';
-import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
+import { isFailedSync, isFull, type JournalFile, type JournalFolder } from './journal-folder.ts';
+import { JournalReader } from './journal-reader.ts';
+import { JournalStep } from './journal-step.ts';
+import { JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
-import type { StoreShape } from './store-shape.ts';
+import { openStore, STORE_NAME } from './store-file.ts';
 
 /** Below zero, unlike those of the client. */
 const TIMER_STEP = -1;
 const TIMER_LOOK = -2;
 /** Until the next look: longer and longer while nothing is to be written. */
-const LOOK_MS_MAX = 100;
+const LOOK_MS_MAX = 80;
 /** At first, if a thread waits for a position that is being written, */
 const HOLE_MS = 0.02;
 /** and if none waits. */
 const LOOK_MS = 1;
+/** While callers write, each of them takes along what has not waited for the disk. */
+const CALLERS_MS = 10;
 const FULL_PAUSE_MS = 100;
 /** A grant takes less than a microsecond, and longer if its thread has to wait for a core. */
 const GRANT_MS_MAX = 100;
@@ -44,8 +45,7 @@ interface Request extends RequestHead {
 export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
-  readonly #writer: JournalWriter;
-  readonly #batches: LogBatches;
+  readonly #folder: JournalFolder;
   readonly #isInPlace: () => boolean;
   readonly #reply = new Message();
   #requests: Request[] = [];
@@ -59,30 +59,25 @@ export class Journal implements Actor {
   #nextLookMs = Number.POSITIVE_INFINITY;
   /** Why nothing more is written; 0: it is. */
   #failure = 0;
-  /** Never falls: as many positions may have been granted. */
-  #window: number;
-  /** Whether threads are told what the disk has. */
-  #tells = true;
+  #file: JournalFile | undefined;
+  /** undefined: the file has to be read first. */
+  #steps: JournalStep | undefined;
+  /** The durable mark after the last step. */
+  #seenMark = 0;
 
-  /** `window`: of the last batch. `isInPlace`: whether the next process would open this very file. */
-  constructor(
-    client: LogClient,
-    writer: JournalWriter,
-    shape: StoreShape,
-    window: number,
-    isInPlace: () => boolean,
-  ) {
-    this.#window = window;
-    this.#isInPlace = isInPlace;
+  /** `isInPlace`: whether the next process would open this very file. */
+  constructor(client: LogClient, folder: JournalFolder, isInPlace: () => boolean) {
     this.#client = client;
-    this.#writer = writer;
-    this.#batches = new LogBatches(client, shape.segmentBytes);
+    this.#folder = folder;
+    this.#isInPlace = isInPlace;
   }
 
   start(context: ActorContext): void {
     this.#context = context;
     this.#client.start(context);
-    this.#stepSoon();
+    // Some positions may be junk on disk that a thread is still about to write.
+    if (this.#client.memory.sequencer.refused() === JOURNAL_ENDED) this.#failure = JOURNAL_ENDED;
+    this.#step();
   }
 
   receive(message: Message): void {
@@ -110,24 +105,36 @@ export class Journal implements Actor {
     this.#client.onMembership();
   }
 
-  /** The log is closed: nothing is appended any more, and what no thread has finished is nothing. */
+  /**
+   * The log is closed, and no caller writes the file any more: nothing is appended, and what no thread has
+   * finished is nothing.
+   */
   finish(): void {
     // FIRST: threads that are still at it are granted nothing more.
     const { sequencer, journalFigures } = this.#client.memory;
     sequencer.refuse(JOURNAL_ENDED);
-    if (this.#failure !== 0) return journalFigures.lacksEnd(this.#failure);
-    const isClosed = this.#grantsHaveEnded();
     try {
-      while (this.#writeNext(false));
-      // A thread that is still about to write one of these must not be told that the disk has it.
-      this.#tells = false;
-      while (this.#writer.mark < this.#client.tail()) this.#writeNext(true);
-      this.#batches.collect(this.#writer, this.#writer.mark);
-      this.#write(isClosed);
+      if (this.#failure === 0) this.#writeEnd();
+      else if (this.#failure !== JOURNAL_ENDED) journalFigures.lacksEnd(this.#failure);
     } catch (error) {
       // The next life finds what was synced.
       journalFigures.lacksEnd(isFull(error as Error) ? DISK_FULL : failureOf(error));
     }
+    this.#failure = JOURNAL_ENDED;
+    this.#file?.close();
+  }
+
+  #writeEnd(): void {
+    const isClosed = this.#grantsHaveEnded();
+    let steps: JournalStep | undefined;
+    // A caller has the pen only until it has seen that the log is closed.
+    while (steps === undefined) steps = this.#tryTake(() => false);
+    const { batches, writer } = steps;
+    while (this.#writeNext(steps, false)) steps.tell();
+    // A thread that is still about to write one of these must not be told that the disk has it.
+    while (writer.mark < this.#client.tail()) this.#writeNext(steps, true);
+    batches.collect(writer, writer.mark);
+    steps.write(isClosed);
   }
 
   /** Whether no thread is still within a grant that began before the refusal; one may have died there. */
@@ -154,60 +161,99 @@ export class Journal implements Actor {
 
   #step(): void {
     if (this.#failure !== 0) return this.#answer(this.#failure);
+    const { sequencer, journalPen } = this.#client.memory;
+    const mark = sequencer.durableMark();
+    const isCarried = this.#steps !== undefined && mark > this.#seenMark && !this.#isAsked;
+    this.#seenMark = mark;
+    if (isCarried) return this.#lookIn(CALLERS_MS);
     try {
-      const isIdle = !this.#writeNext(false);
-      this.#client.memory.sequencer.refuse(0);
-      this.#answer(SlotOutcome.OK);
+      const steps = this.#tryTake(this.#client.membership.lives);
+      journalPen.want(steps === undefined && this.#isAsked);
+      const isIdle = steps === undefined || !this.#serve(steps);
       this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, LOOK_MS_MAX) : HOLE_MS;
-      const isBehind = !isIdle && this.#writer.mark < this.#client.tail();
+      const isBehind = !isIdle && this.#seenMark < this.#client.tail();
       if (isBehind) this.#stepSoon();
-      else this.#lookIn(Math.max(this.#pauseMs, this.#requests.length > 0 ? HOLE_MS : LOOK_MS));
+      else this.#lookIn(Math.max(this.#pauseMs, this.#isAsked ? HOLE_MS : LOOK_MS));
     } catch (error) {
       this.#failed(error);
     }
   }
 
+  get #isAsked(): boolean {
+    return this.#requests.length > 0 || this.#trimmed.size > 0;
+  }
+
+  /** With the pen. False: there was nothing to write. */
+  #serve(steps: JournalStep): boolean {
+    const { sequencer, journalPen } = this.#client.memory;
+    const hasWritten = this.#writeNext(steps, false);
+    if (hasWritten) steps.tell();
+    this.#seenMark = steps.writer.mark;
+    sequencer.refuse(0);
+    this.#answer(SlotOutcome.OK);
+    const { index, count } = steps.writer.segments;
+    if (!this.#isAsked && index !== undefined) {
+      journalPen.setSegment(index, count);
+      steps.handOver();
+      journalPen.pass(Pen.JOURNAL, Pen.FREE);
+    }
+    return hasWritten;
+  }
+
+  /** Takes the pen; undefined: a caller has it that `mayWrite`. */
+  #tryTake(mayWrite: (caller: number) => boolean): JournalStep | undefined {
+    const { journalPen } = this.#client.memory;
+    const holder = journalPen.holder();
+    if (holder === Pen.REPLACED) throw new StoreReplaced();
+    if (holder === Pen.SYNC_FAILED) throw new Error('the sync of a caller has failed');
+    if ((holder > 0 && mayWrite(holder)) || !journalPen.pass(holder, Pen.JOURNAL)) return undefined;
+    if (holder === Pen.FREE) this.#steps?.takeOver();
+    else if (holder !== Pen.JOURNAL) this.#steps = undefined;
+    this.#steps ??= this.#client.outside(() => this.#read());
+    return this.#steps;
+  }
+
+  /** Goes on where the store's file ends, as after a crash. */
+  #read(): JournalStep {
+    const client = this.#client;
+    this.#file?.close();
+    const store = openStore(this.#folder);
+    this.#file = store?.file;
+    if (store === undefined || !this.#isInPlace()) throw new StoreReplaced();
+    const { file, shape } = store;
+    const { end, window } = new JournalReader(file, STORE_NAME, shape).read();
+    if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
+    const batches = new LogBatches(client, shape.segmentBytes);
+    const steps = new JournalStep(
+      client,
+      new JournalWriter(file, shape, end),
+      batches,
+      this.#isInPlace,
+    );
+    steps.window = window;
+    // The thread before this one may have written a batch, and not told. If all threads wait for positions,
+    // there will be no other that does.
+    steps.tell();
+    return steps;
+  }
+
   /** False: there was nothing to write. */
-  #writeNext(isLast: boolean): boolean {
-    this.#batches.collect(this.#writer, this.#client.tail(), isLast, this.#trimmed);
-    if (this.#batches.batch.positions === 0 && !this.#owesTrims()) return false;
-    this.#write(false);
-    return true;
-  }
-
-  /** Whether a thread waits for the disk to learn of a trim. */
-  #owesTrims(): boolean {
-    const { trimMark } = this.#writer;
-    return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
-  }
-
-  #write(isClosed: boolean): void {
-    const { sequencer, threads, views, journalFigures } = this.#client.memory;
-    const { batch, trimmed } = this.#batches;
-    // AFTER the entries: what was trimmed to make room for them is known to be trimmed where they are.
-    const trimMark = sequencer.trimMark();
-    const ahead = this.#client.tail() - this.#writer.mark - batch.positions;
-    this.#window = nextWindow(this.#client.memory, this.#window, ahead);
-    const window = isClosed ? 0 : this.#window;
-    const head = { trimMark, threads: threads.numbered(), window };
-    const startedMs = this.#client.context.now();
-    const bytes = this.#client.outside(() => {
-      const written = this.#writer.write(batch, head);
-      // BEFORE it is acknowledged.
-      if (!this.#isInPlace()) throw new StoreReplaced();
-      return written;
-    });
-    const ms = this.#client.context.now() - startedMs;
-    journalFigures.synced(bytes, ms, this.#writer.bytes);
-    let left = trimmed;
+  #writeNext(steps: JournalStep, isLast: boolean): boolean {
+    const { batches, writer } = steps;
+    batches.collect(writer, this.#client.tail(), isLast, this.#trimmed);
+    if (batches.batch.positions === 0 && !this.#owesTrims(writer)) return false;
+    steps.write();
+    let left = batches.trimmed;
     for (const position of this.#trimmed) {
       if (left-- === 0) break;
       this.#trimmed.delete(position);
     }
-    if (!this.#tells) return;
-    sequencer.raiseDurableMark(this.#writer.mark);
-    views.ring();
-    sequencer.grantBelow(this.#writer.mark + window);
+    return true;
+  }
+
+  /** Whether a thread waits for the disk to learn of a trim. */
+  #owesTrims({ trimMark }: JournalWriter): boolean {
+    return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
   }
 
   /** Answers the requests that are done, or all of them with a refusal. */
@@ -221,15 +267,15 @@ export class Journal implements Actor {
   }
 
   #isDone({ type, position, trimMark }: Request): boolean {
-    if (trimMark > this.#writer.trimMark) return false;
+    const writer = this.#steps?.writer;
+    if (writer === undefined || trimMark > writer.trimMark) return false;
     const isTrim = type === MessageType.JOURNAL_TRIM;
-    return isTrim ? !this.#trimmed.has(position) : position <= this.#writer.mark;
+    return isTrim ? !this.#trimmed.has(position) : position <= writer.mark;
   }
 
   #failed(error: unknown): void {
     const { sequencer } = this.#client.memory;
-    const cause = error as NodeJS.ErrnoException;
-    if (isFull(cause) && cause.syscall !== 'fdatasync') {
+    if (isFull(error as Error) && !isFailedSync(error)) {
       // Threads go on waiting: what they have changed is written once there is room.
       sequencer.refuse(DISK_FULL);
       return this.#lookIn(FULL_PAUSE_MS);
@@ -242,6 +288,6 @@ export class Journal implements Actor {
 }
 
 /** The reason for which changes are refused from then on. */
-export function failureOf(error: unknown): number {
+function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
 }

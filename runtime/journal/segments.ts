@@ -35,10 +35,9 @@ export class Segments {
     return this.#count;
   }
 
-  /** Where in the file the one that is written to begins; undefined: there is none yet. */
-  get place(): number | undefined {
-    const current = this.#used.at(-1);
-    return current && placeOf(current.index, this.#bytes);
+  /** Of the one that is written to; undefined: there is none yet. */
+  get index(): number | undefined {
+    return this.#used.at(-1)?.index;
   }
 
   /** Everything below `position` is trimmed, and that is on the disk. */

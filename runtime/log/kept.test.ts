@@ -34,7 +34,7 @@ kept('what is held while a trim waits for the disk is not trimmed', () => {
 kept('who is refused for lack of room is told while the disk is full', () => {
   const client = clientOfKept();
   const told: unknown[] = [];
-  const results = new KeptResults(client, () => {});
+  const results = new KeptResults(client, { kick: () => {}, own: undefined, soon: () => {} });
   const completion = results.after({ done: () => {}, failed: (error) => told.push(error) });
   const refusal = diskError(DISK_FULL, 'nothing was changed');
   completion.failed(new Error('read from what the disk does not have'));

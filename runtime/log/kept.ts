@@ -15,6 +15,8 @@ import type { Completion } from './settled.ts';
 const LOOK_MS = 1;
 /** What the successor of a journal thread that has died needs. */
 const SUCCESSOR_MS = 5;
+/** After a sync that took longer, no event loop is held up for the next one. */
+const OWN_SYNC_MS_MAX = 1;
 const MAY_BE_LOST = 'what was changed last may be lost';
 
 /** Ends once the disk has every position below `position`, however long it takes. Throws ERR_DISK_FAILED. */
@@ -88,17 +90,38 @@ interface RunningClient extends LogAccess {
   run<T>(procedure: Procedure<T>, completion: Completion<T>): void;
 }
 
+/** The journal's step, taken by a thread that waits for it. */
+export interface OwnStep {
+  readonly isClosed: boolean;
+  /** Raises the durable mark, unless another thread writes or something is in the way. Blocks. */
+  tryWrite(): void;
+  close(): void;
+}
+
+/** What KeptResults needs of its thread. */
+export interface KeptThread {
+  /** A request has begun. */
+  kick(): void;
+  readonly own: OwnStep | undefined;
+  /** Calls `task` once the event loop has served what is ready now. */
+  soon(task: () => void): void;
+}
+
 /** What this thread's callers are told, once the disk has what it depends on. */
 export class KeptResults {
   readonly #client: RunningClient;
-  readonly #kick: () => void;
+  readonly #thread: KeptThread;
   /** In the order of their positions. */
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
 
-  constructor(client: RunningClient, kick: () => void) {
+  constructor(client: RunningClient, thread: KeptThread) {
     this.#client = client;
-    this.#kick = kick;
+    this.#thread = thread;
+  }
+
+  get isWaitedFor(): boolean {
+    return this.#waiting.length > 0;
   }
 
   /** A completion that tells `told` later. */
@@ -132,14 +155,40 @@ export class KeptResults {
     // Results are told in order: earlier ones may be on the disk and not told yet.
     if (isKept && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
-    if (this.#isRunning) return;
+    const { journalFigures, journalPen } = this.#client.memory;
+    // A thread with several callers has better things to do than to wait for the disk.
+    const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
+    const isQuick = journalPen.isOffered && journalFigures.lastMs < OWN_SYNC_MS_MAX;
+    if (isAlone && isQuick) this.#thread.soon(this.#writeOrAsk);
+    else this.ask();
+  }
+
+  /** For a thread that blocks anyway. True: the disk has all that was granted before this call. */
+  tryKeep(): boolean {
+    if (this.#waiting.length > 0) return false;
+    const { sequencer } = this.#client.memory;
+    const position = this.#client.tail();
+    if (sequencer.durableMark() < position) this.#thread.own?.tryWrite();
+    return sequencer.durableMark() >= position;
+  }
+
+  readonly #writeOrAsk = (): void => {
+    if (this.#isRunning || this.#waiting.length === 0) return;
+    this.#thread.own?.tryWrite();
+    this.#end(this.#client.memory.sequencer.durableMark(), undefined);
+    this.ask();
+  };
+
+  /** Asks the journal for what callers wait for. */
+  ask(): void {
+    if (this.#isRunning || this.#waiting.length === 0) return;
     this.#isRunning = true;
     this.#client.run(this.#serve(), {
       done: () => {},
       // The thread leaves the log.
       failed: (error) => this.#end(Number.POSITIVE_INFINITY, error as TangoError),
     });
-    this.#kick();
+    this.#thread.kick();
   }
 
   /** One request at a time, for the first that waits: the disk takes many positions at once. */

@@ -19,7 +19,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LinkKind } from './client-options.ts';
 import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
-import { KeptResults } from './kept.ts';
+import { KeptResults, type OwnStep } from './kept.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { inNextTurn, isTurnOver } from './loop-turns.ts';
 import { membershipOf } from './membership.ts';
@@ -39,6 +39,8 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
   readonly repair: NonNullable<LogClientOptions['repair']>;
   /** What callers are told is on the disk. */
   readonly waitsForDisk?: boolean | undefined;
+  /** undefined: the journal takes all of its steps itself. */
+  readonly ownStep?: ((client: LogClient) => OwnStep) | undefined;
 }
 
 export class MailboxLink {
@@ -48,6 +50,7 @@ export class MailboxLink {
   readonly kept: KeptResults | undefined;
   /** undefined: the log has no disk. */
   readonly #disk: KeptResults | undefined;
+  readonly #ownStep: OwnStep | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
   readonly #duty: Duty;
@@ -81,7 +84,9 @@ export class MailboxLink {
       this.#host.flush();
       this.kick();
     };
-    this.#disk = memory.sizes.isKept ? new KeptResults(this.client, kickNow) : undefined;
+    this.#ownStep = options.ownStep?.(this.client);
+    const waiting = { kick: kickNow, own: this.#ownStep, soon: setImmediate };
+    this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
@@ -211,9 +216,10 @@ export class MailboxLink {
 
   /** Blocks until the disk has all that this thread's callers are told. ERR_DISK_FAILED, ERR_ACTOR_EXITED. */
   readonly awaitKept = (): void => {
-    if (this.#disk === undefined) return;
+    if (this.#disk === undefined || this.#disk.tryKeep()) return;
     const ended = new Settled<void>();
     this.#disk.after(ended).done();
+    this.#disk.ask();
     this.drive(() => ended.isSettled() || this.#keepsJournalAway());
     if (!ended.isSettled()) throw journalAwayError('what was changed may be lost');
     ended.take();
@@ -236,7 +242,8 @@ export class MailboxLink {
   /** Settles once no operation is under way and `isDone()`, or after `timeoutMs`. */
   async drained(timeoutMs: number, isDone: () => boolean = () => true): Promise<void> {
     const end = performance.now() + timeoutMs;
-    while ((this.client.busy > 0 || !isDone()) && performance.now() < end) {
+    const isBusy = () => this.client.busy > 0 || this.#disk?.isWaitedFor || !isDone();
+    while (isBusy() && performance.now() < end) {
       await new Promise((resolve) => setTimeout(resolve, DRAIN_POLL_MS));
     }
   }
@@ -244,6 +251,8 @@ export class MailboxLink {
   /** Ends what is under way with ERR_ACTOR_EXITED. BEFORE the thread's index is given back. */
   leave(): void {
     if (this.#left) return;
+    this.#ownStep?.close();
+    this.#disk?.ask();
     this.#host.turn();
     this.client.leave();
     this.#counters.publish();

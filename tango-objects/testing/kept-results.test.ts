@@ -8,9 +8,11 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
+import { Pen } from '../../shared-memory/journal-pen.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
-import { OpenedLogs } from './opened-logs.ts';
+import type { Tango } from '../tango.ts';
+import { codeOf, LINKS, OpenedLogs } from './opened-logs.ts';
 
 const ROUNDS = 5;
 const DEADLINE_MS = 10_000;
@@ -57,6 +59,121 @@ inLongRun(keptResults)('until() ends once the disk has what it has found', async
     assert.ok(sequencer.durableMark() > changedAt, 'what was found is on the disk');
     await changed;
   }
+});
+
+const LATER = { durability: 'later' } as const;
+const COMMIT = { durability: 'commit' } as const;
+const SMALL = { logBytes: 2 ** 24, entryBytesMax: 4096 };
+
+/** Nothing gets to the disk while `calls` runs: this thread has the pen. */
+async function withoutDisk<T>(tango: Tango, calls: () => Promise<T>): Promise<T> {
+  const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
+  const owner = threads.incarnation(sizes.actorThreads);
+  await until('the pen is free', () => journalPen.pass(Pen.FREE, owner));
+  try {
+    return await within(DEADLINE_MS, 'calls that need no disk', calls());
+  } finally {
+    journalPen.pass(owner, Pen.FREE);
+  }
+}
+
+for (const link of LINKS) {
+  keptResults(`no kind of object waits for the disk if it is opened so, ${link}`, async () => {
+    const tango = await logs.openWithThreads({ ...SMALL, link, directory: join(directory, link) });
+    const [map, sorted, inLog, counter, register, set, list, queue, jobs, nodes, ledgers, lock] =
+      await Promise.all([
+        tango.map<string, number>('map', LATER),
+        tango.sortedMap('sorted', LATER),
+        tango.map('in log', { ...LATER, values: 'log' }),
+        tango.counter('counter', LATER),
+        tango.register('register', LATER),
+        tango.set('set', LATER),
+        tango.list('list', LATER),
+        tango.queue('queue', LATER),
+        tango.jobs('jobs', LATER),
+        tango.namespace('nodes', LATER),
+        tango.ledgers('ledgers', LATER),
+        tango.lock('lock', LATER),
+      ]);
+    await withoutDisk(tango, async () => {
+      map.setSync('a', 1);
+      assert.is(await map.update('a', (n = 0) => n + 1), 2);
+      assert.is(map.deleteSync('b'), false);
+      assert.is(
+        tango.transactSync(() => map.get('a')),
+        2,
+      );
+      await Promise.all([sorted.set(1, 1), inLog.set(1, 1), counter.add(1), register.set(1)]);
+      await Promise.all([set.add(1), list.push(1), queue.take(), queue.push(1), jobs.add(1)]);
+      await Promise.all([nodes.create('/a', 1), ledgers.create()]);
+      const [hold, next] = [await lock.acquire(), lock.acquire()];
+      await hold.release();
+      (await next).releaseSync();
+    });
+    await until('the disk follows by itself', () => tango.stats().disk?.behind === 0);
+  });
+}
+
+for (const durability of ['commit', 'later'] as const) {
+  keptResults(`objects and calls decide what waits, in a '${durability}' log`, async () => {
+    const options = { ...SMALL, durability, directory: join(directory, durability) };
+    const tango = await logs.openWithThreads(options);
+    const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
+    const plain = await tango.map('plain');
+    const told: string[] = [];
+    const all = await withoutDisk(tango, async () => {
+      const calls = Object.entries({
+        'waits: a change': sure.set(1, 1),
+        'a change': soon.set(1, 1),
+        'waits: both': tango.transact(() => [soon.setSync(2, 1), sure.setSync(2, 1)]),
+        'one is only read': tango.transact(() => soon.setSync(3, sure.get(1))),
+        'waits: only a read': tango.transact(() => sure.get(1)),
+        'by its option': tango.transact(() => sure.setSync(4, 1), LATER),
+        'waits: by its option': tango.transact(() => soon.setSync(5, 1), COMMIT),
+        'waits: by a part': tango.transact(() =>
+          tango.transactSync(() => soon.setSync(6, 1), COMMIT),
+        ),
+        [durability === 'commit' ? 'waits: as the log' : 'as the log']: plain.set(1, 1),
+      });
+      const ended = calls.map(([name, call]) => call.then(() => told.push(name)));
+      const early = calls.map(([name]) => name).filter((name) => !name.startsWith('waits'));
+      await until('the early results', () => early.every((name) => told.includes(name)));
+      assert.equal(told.sort(), early.sort());
+      return ended;
+    });
+    await within(DEADLINE_MS, 'the other results', Promise.all(all));
+  });
+}
+
+keptResults('a durability that does not exist is refused, and no object is made', async () => {
+  const tango = await logs.open({ logBytes: 2 ** 20 });
+  const never = { durability: 'never' } as never;
+  for (const kind of ['map', 'sortedMap', 'counter', 'jobs', 'lock'] as const) {
+    assert.is(await codeOf(() => tango[kind as 'counter']('x', never)), 'ERR_INVALID_ARGUMENT');
+  }
+  assert.is(await codeOf(() => tango.transact(() => 1, never)), 'ERR_INVALID_ARGUMENT');
+  assert.is(tango.log.tailSync(), 0);
+  assert.is(await (await tango.counter('x', COMMIT)).add(1), 1, 'in memory it changes nothing');
+});
+
+keptResults('a caller writes the file itself, and the next process finds that', async () => {
+  const options = { ...SMALL, directory: join(directory, 'own') };
+  const tango = await logs.openWithThreads(options);
+  const counter = await tango.counter('c');
+  const { journalPen, sequencer } = new LogMemory(tango.handle.buffers);
+  await until('a change without a message', () => {
+    const { received } = tango.stats().thread;
+    const wasOffered = journalPen.isOffered;
+    counter.addSync(1);
+    assert.is(sequencer.durableMark(), tango.log.tailSync());
+    return wasOffered && tango.stats().thread.received === received;
+  });
+  await until('the pen is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
+  const sum = counter.addSync(1);
+  await until('the pen is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
+  assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
+  await tango.close();
+  assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
 });
 
 keptResults.run();

@@ -11,6 +11,9 @@ const FAULTS = 'runtime/journal/testing/store-faults';
 const RESULTS = 'tango-objects/testing/kept-results';
 const WRITER = 'runtime/journal/journal-writer';
 const JOURNAL = 'runtime/journal/journal';
+const CALLER = 'runtime/journal/caller-step';
+const LOST =
+  /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
 const STORE = 'runtime/journal/kept-store';
 
 const MUTANTS: readonly SeenMutation[] = [
@@ -70,12 +73,7 @@ const MUTANTS: readonly SeenMutation[] = [
   {
     what: 'results are told before the disk has them',
     file: 'runtime/log/kept',
-    edits: [
-      [
-        'const position = this.#client.tail();',
-        'const position = this.#client.memory.sequencer.durableMark();',
-      ],
-    ],
+    edits: [['when(end) {', 'when(end) { return end(undefined);']],
     seenBy: [SIMULATION, /what was told is there/],
   },
   {
@@ -93,8 +91,32 @@ const MUTANTS: readonly SeenMutation[] = [
   {
     what: 'what is written after the end of a log counts as kept',
     file: JOURNAL,
-    edits: [['this.#tells = false;', '']],
+    edits: [['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.tell();']],
     seenBy: [SIMULATION, /what was told is there/],
+  },
+  {
+    what: 'the journal takes the pen from a caller that writes',
+    file: JOURNAL,
+    edits: [['(holder > 0 && mayWrite(holder))', 'false']],
+    seenBy: [SIMULATION, LOST],
+  },
+  {
+    what: 'the journal goes on from its own end after a caller has died',
+    file: JOURNAL,
+    edits: [['holder !== Pen.JOURNAL', 'false']],
+    seenBy: [SIMULATION, LOST],
+  },
+  {
+    what: 'a caller keeps the end of the file to itself',
+    file: CALLER,
+    edits: [['step.handOver();', '']],
+    seenBy: [SIMULATION, LOST],
+  },
+  {
+    what: 'a caller begins a segment',
+    file: CALLER,
+    edits: [['batches.batch.bytes > writer.left', 'false']],
+    seenBy: [SIMULATION, LOST],
   },
   {
     what: 'junk does not go on in the next segment',
@@ -113,7 +135,7 @@ const MUTANTS: readonly SeenMutation[] = [
     edits: [
       [
         'writeWhole(this.#file, bytes, place);',
-        'this.#segments.trimmedTo(head.trimMark);\n        writeWhole(this.#file, bytes, place);',
+        'this.segments.trimmedTo(head.trimMark);\n        writeWhole(this.#file, bytes, place);',
       ],
     ],
     seenBy: [IMAGES, /FAIL/],

@@ -11,9 +11,11 @@ import type { Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';
 import type { Completion } from '../../../log/settled.ts';
 import type { SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
+import type { KeptDisk } from './kept-disk.ts';
 import { type KeptHistory, summaryOf } from './kept-history.ts';
 
-const THINK_MS = 3;
+/** Between two operations. Callers get the pen only while the journal is idle. */
+const THINK_MS = [3, 3, 15];
 const STREAMS = [1, 2];
 const TEXT_MAX = 100;
 
@@ -42,14 +44,28 @@ export class KeptClients {
   readonly #kept: readonly KeptResults[];
   /** By client, how many operations have not ended. */
   readonly #busy: number[];
+  readonly #thinkMs: number;
   #texts = 0;
 
-  constructor(log: SimulatedLog, history: KeptHistory, random: Random, life: number) {
+  constructor(
+    log: SimulatedLog,
+    disk: KeptDisk,
+    history: KeptHistory,
+    random: Random,
+    life: number,
+  ) {
     this.#log = log;
     this.#history = history;
     this.#random = random;
     this.#life = life;
-    this.#kept = log.clients.map((client) => new KeptResults(client, () => {}));
+    this.#thinkMs = random.pick(THINK_MS);
+    this.#kept = log.clients.map((client, index) => {
+      const actor = clientActor(index);
+      const own = random.chance(0.7) ? disk.ownStep(client, actor) : undefined;
+      const soon = (task: () => void): void =>
+        log.world.actAfter(actor, 0, () => log.hosted(actor)?.within(task));
+      return new KeptResults(client, { kick: () => {}, own, soon });
+    });
     this.#busy = log.clients.map(() => 0);
   }
 
@@ -67,13 +83,16 @@ export class KeptClients {
 
   #later(client: number): void {
     const { world } = this.#log;
-    world.actAfter(clientActor(client), this.#random.exponential(THINK_MS), () => {
+    world.actAfter(clientActor(client), this.#random.exponential(this.#thinkMs), () => {
       this.#log.hosted(clientActor(client))?.within(() => this.#next(client));
     });
   }
 
   #next(client: number): void {
     if (this.areLast || this.isOver) return;
+    // As a blocking call does.
+    if (this.#random.chance(0.3)) this.#kept[client].tryKeep();
+    if (this.isOver) return;
     const work = this.#random.pick(WORKS);
     const { tail } = this.#log;
     const position = this.#random.below(tail + 1);

@@ -15,6 +15,7 @@ const HAPPENED = [
   'log closed while it was used',
   'journal killed',
   'journal killed while the disk worked',
+  'caller killed while the disk worked',
   'failed: ERR_DISK_FAILED',
 ];
 

@@ -4,6 +4,7 @@
  * write or sync. Threads die meanwhile, the disk is slow, and it fails.
  */
 import { clientActor } from '../../../../actors/actor-ids.ts';
+import { DISK_FAILED } from '../../../../actors/sequencer.ts';
 import { Random } from '../../../../actors/testing/simulation/random.ts';
 import type { CreateWorld } from '../../../../actors/testing/simulation/simulate-seeds.ts';
 import type { World } from '../../../../actors/testing/simulation/world.ts';
@@ -70,7 +71,7 @@ class Seed {
     });
     this.#history.begin(contentsOf(log));
     while (log.end(log.run(0, (one) => buildSequencer(one, new Deadline(one)))).kind !== 'done');
-    const clients = new KeptClients(log, this.#history, random.fork('clients'), life);
+    const clients = new KeptClients(log, kept, this.#history, random.fork('clients'), life);
     clients.begin();
     const endMs = world.now() + random.logarithmic(1, LIFE_MS);
     const fails = random.chance(0.2);
@@ -104,6 +105,7 @@ class Seed {
       world.run({ until: () => clients.isOver });
     }
     clients.isOver = true;
+    assert(fails || log.memory.sequencer.refused() !== DISK_FAILED, 'a sound disk does not fail');
     if (clients.told > 0) world.mark('changes acknowledged');
     if (this.#history.lost > 0) world.mark('changes lost that no client was told of');
   }

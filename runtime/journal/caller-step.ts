@@ -1,0 +1,109 @@
+/**
+ * A thread that waits for the disk takes the journal's step itself while the pen is free: waking the journal,
+ * and being woken by it, takes as long as a sync. New segments, trims and errors are left to the journal.
+ */
+import { join } from 'node:path';
+import { Pen } from '../../shared-memory/journal-pen.ts';
+import type { OwnStep } from '../log/kept.ts';
+import type { LogClient } from '../log/log-client.ts';
+import { DiskFolder, type FileIdentity, leadsTo } from './disk-folder.ts';
+import { isFailedSync, type JournalFolder } from './journal-folder.ts';
+import { JournalStep } from './journal-step.ts';
+import { JournalWriter, StoreReplaced } from './journal-writer.ts';
+import { LogBatches } from './log-batches.ts';
+import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
+
+/** Where the store of an open log is. */
+export interface StorePlace {
+  readonly directory: string;
+  readonly file: FileIdentity;
+}
+
+export function callerSteps({ directory, file }: StorePlace): (client: LogClient) => CallerStep {
+  const path = join(directory, STORE_NAME);
+  return (client) => new CallerStep(client, new DiskFolder(directory), () => leadsTo(path, file));
+}
+
+export class CallerStep implements OwnStep {
+  readonly #client: LogClient;
+  readonly #folder: JournalFolder;
+  readonly #isInPlace: () => boolean;
+  #store: StoreFile | undefined;
+  #step: JournalStep | undefined;
+  isClosed = false;
+
+  constructor(client: LogClient, folder: JournalFolder, isInPlace: () => boolean) {
+    this.#client = client;
+    this.#folder = folder;
+    this.#isInPlace = isInPlace;
+  }
+
+  tryWrite(): void {
+    const { incarnation, memory } = this.#client;
+    const { journalPen, sequencer, threads } = memory;
+    if (this.isClosed || !journalPen.isOffered) return;
+    const store = this.#store ?? this.#open();
+    if (store === undefined || !journalPen.pass(Pen.FREE, incarnation)) return;
+    let next: number = Pen.DROPPED;
+    try {
+      // AFTER the pen was taken: the owner closes the log, and THEN waits for the thread that has it.
+      if (!threads.closed() && sequencer.refused() === 0) this.#write(this.#stepIn(store));
+      next = Pen.FREE;
+    } catch (error) {
+      // The journal meets any other error by itself. After these two, the file would seem to be in order.
+      if (error instanceof StoreReplaced) next = Pen.REPLACED;
+      if (isFailedSync(error)) next = Pen.SYNC_FAILED;
+    } finally {
+      journalPen.pass(incarnation, next);
+    }
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#store?.file.close();
+  }
+
+  #write(step: JournalStep): void {
+    const client = this.#client;
+    const { batches, writer } = step;
+    step.takeOver();
+    client.enter();
+    try {
+      batches.collect(writer, client.tail());
+    } finally {
+      client.exit();
+    }
+    if (batches.batch.positions === 0 || batches.batch.bytes > writer.left) return;
+    step.write();
+    step.tell();
+    step.handOver();
+  }
+
+  /** With a writer for the segment that the journal has begun last. */
+  #stepIn({ file, shape }: StoreFile): JournalStep {
+    const { journalPen } = this.#client.memory;
+    const { index, count } = journalPen.segment;
+    const known = this.#step;
+    if (known?.writer.segments.index === index && known.writer.segments.count >= count)
+      return known;
+    const writer = new JournalWriter(file, shape, {
+      ...journalPen.end,
+      segments: [{ index, first: 0 }],
+    });
+    const batches = known?.batches ?? new LogBatches(this.#client, shape.segmentBytes);
+    this.#step = new JournalStep(this.#client, writer, batches, this.#isInPlace);
+    return this.#step;
+  }
+
+  /** undefined: this thread cannot have the file, and leaves all steps to the journal. */
+  #open(): StoreFile | undefined {
+    try {
+      this.#store = openStore(this.#folder);
+      if (this.#store !== undefined && this.#isInPlace()) return this.#store;
+    } catch {
+      // The process may have given up its rights, or have no descriptor left.
+    }
+    this.close();
+    return undefined;
+  }
+}
