@@ -8,7 +8,6 @@
 
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
-import { open } from '../../runtime/open.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
@@ -29,6 +28,8 @@ export interface BenchLog extends AttachedLink {
 
 /** Opens a log; dispose of it before the next one. */
 export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
+  // Not above: client threads import this file too, and open nothing.
+  const { open } = await import('../../runtime/open.ts');
   const tango = await open(options);
   try {
     const bench = await attachLink(tango.handle);

@@ -1,4 +1,4 @@
-/** Calls of one thread for a time, blocking or with a number of them under way. */
+/** Calls of one thread for a time, and at least one: blocking or with a number of them under way. */
 
 /** Calls between two looks at the clock, where a call may be as cheap as the look. */
 const LOOK_EVERY = 16;
@@ -22,7 +22,7 @@ export async function callFor(
   const endMs = performance.now() + ms;
   let calls = 0;
   const callOnAndOn = async (): Promise<void> => {
-    while (calls < callsMax && performance.now() < endMs) await call(calls++);
+    while (calls < callsMax && (calls === 0 || performance.now() < endMs)) await call(calls++);
   };
   await Promise.all(Array.from({ length: window }, callOnAndOn));
   return calls;
@@ -35,7 +35,7 @@ export function callForSync(
 ): number {
   const endMs = performance.now() + ms;
   let calls = 0;
-  while (calls < callsMax && performance.now() < endMs) {
+  while (calls < callsMax && (calls === 0 || performance.now() < endMs)) {
     for (let i = 0; i < LOOK_EVERY && calls < callsMax; i++) call(calls++);
   }
   return calls;

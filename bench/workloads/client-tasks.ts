@@ -1,6 +1,6 @@
 /** What the clients of each workload do, by what they are told. */
-import { type AppendTask, openAppendClient } from './clients/append-client.ts';
-import { type FillTask, openFillClient } from './clients/fill-client.ts';
+import type { AppendTask } from './clients/append-client.ts';
+import type { FillTask } from './clients/fill-client.ts';
 import { type ObjectTask, openObjectClient } from './clients/object-client.ts';
 import { openPlaybackClient, type PlaybackTask } from './clients/playback-client.ts';
 import { openReadClient, type ReadTask } from './clients/read-client.ts';
@@ -20,14 +20,15 @@ export type ClientTask =
   | ViewTask;
 
 /** Opens a client for the calling thread, whose load runs by `time`. */
-export function openClient(task: ClientTask, time: ThreadTime): Promise<LoadClient> {
+export async function openClient(task: ClientTask, time: ThreadTime): Promise<LoadClient> {
   switch (task.kind) {
+    // Those that are imported here bring the inner modules of the log, which take long to load.
     case 'append':
-      return openAppendClient(task);
+      return (await import('./clients/append-client.ts')).openAppendClient(task);
     case 'read':
       return openReadClient(task);
     case 'fill':
-      return openFillClient(task, time);
+      return (await import('./clients/fill-client.ts')).openFillClient(task, time);
     case 'playback':
       return openPlaybackClient(task);
     case 'transaction':

@@ -7,7 +7,8 @@
  * Recording costs about 5 ns, a look at the clock 40 to 100 ns (Node 20); recordValue of hdr-histogram-js,
  * which is not used for that reason, 170 ns.
  */
-import hdr, { type Histogram } from 'hdr-histogram-js';
+import { createRequire } from 'node:module';
+import type { Histogram } from 'hdr-histogram-js';
 
 /** Values below it have a count of their own; from there on each doubling has half as many ranges. */
 const EXACT = 2048;
@@ -123,6 +124,8 @@ export function emptyTotals(): LoadTotals {
 }
 
 function emptyHistogram(): Histogram {
+  // Client threads only record, and start sooner without it.
+  const hdr: typeof import('hdr-histogram-js') = createRequire(import.meta.url)('hdr-histogram-js');
   return hdr.build({
     bitBucketSize: 64,
     lowestDiscernibleValue: 1,

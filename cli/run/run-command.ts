@@ -19,7 +19,6 @@ import {
 import { runLogJob } from './log/log-job.ts';
 import { ENTRY_BYTES_MIN } from './log/log-load.ts';
 import { OPENING_BALANCE } from './money/bank.ts';
-import { checkFoundStore } from './money/found-store.ts';
 import { MONEY_ENTRY_BYTES, runMoneyJob } from './money/money-job.ts';
 import { OtherLoad } from './other-load.ts';
 import { LINKS, type Link, type LinkReport, type RunOptions } from './run-job.ts';
@@ -146,7 +145,11 @@ async function runLog(flags: RunFlags): Promise<void> {
 async function runMoney(flags: RunFlags): Promise<void> {
   const { window = WINDOW_USUAL.money, link, ...rest } = flags;
   checkSizes(flags, MONEY_ENTRY_BYTES);
-  if (flags.directory !== undefined) await checkFoundStore(flags.directory);
+  if (flags.directory !== undefined) {
+    // It brings two hundred modules, which every other command would wait for.
+    const { checkFoundStore } = await import('./money/found-store.ts');
+    await checkFoundStore(flags.directory);
+  }
   const options = { ...rest, window };
   await runOverLinks(flags, {
     what: [

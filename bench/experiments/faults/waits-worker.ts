@@ -66,7 +66,7 @@ class Waiter {
 
 async function longestUntil(endMs: number, call: () => Promise<unknown>): Promise<number> {
   let longestMs = 0;
-  for (let lastMs = performance.now(); lastMs < endMs; ) {
+  for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
     await call();
     const nowMs = performance.now();
     longestMs = Math.max(longestMs, nowMs - lastMs);
@@ -78,7 +78,7 @@ async function longestUntil(endMs: number, call: () => Promise<unknown>): Promis
 /** As longestUntil; apart from it, since an await between two calls lets other work of the thread in. */
 function longestUntilSync(endMs: number, call: () => unknown): number {
   let longestMs = 0;
-  for (let lastMs = performance.now(); lastMs < endMs; ) {
+  for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
     call();
     const nowMs = performance.now();
     longestMs = Math.max(longestMs, nowMs - lastMs);

@@ -78,10 +78,10 @@ async function transactions(
   const map = await tango.map<number, number>('map');
   let made = 0;
   const one = async (endMs: number): Promise<void> => {
-    while (performance.now() < endMs) {
+    do {
       const key = made++ % keys;
       await tango.transact(() => void map.set(key, (map.get(key) ?? 0) + 1));
-    }
+    } while (performance.now() < endMs);
   };
   return async () => {
     const before = made;
