@@ -1,5 +1,5 @@
-/** Finds the compiled test files below a folder. */
-import { readdirSync } from 'node:fs';
+/** Finds the compiled test files below a folder, and those that can share a process. */
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const TEST_FILE = /\.test\.[jt]s$/;
@@ -16,6 +16,10 @@ const LONGEST_FIRST = [
   /\/testing\//,
   /./,
 ];
+
+/** In the text of a file that measures its process, or changes it for good. */
+const NEEDS_OWN_PROCESS =
+  /heapBytes|memoryUsage|cpuUsage|\/proc\/self|node:inspector|node:test|fake-timers|^process\.|process\.on\(/m;
 
 /** Absolute when `folder` is; only paths that contain `filter`. The longest come first. */
 export function findTestFiles(folder: string, filter = ''): string[] {
@@ -34,4 +38,16 @@ export function findTestFiles(folder: string, filter = ''): string[] {
   const place = (path: string): number =>
     LONGEST_FIRST.findIndex((kind) => kind.test(path.slice(folder.length)));
   return found.sort().sort((a, b) => place(a) - place(b));
+}
+
+/** Up to `size` files for each process: neighbours, which load the same modules. */
+export function groupFiles(files: readonly string[], size: number): string[][] {
+  const groups: string[][] = [];
+  let shared: string[] = [];
+  for (const file of files) {
+    if (NEEDS_OWN_PROCESS.test(readFileSync(file, 'utf8'))) groups.push([file]);
+    else if (shared.push(file) === 1) groups.push(shared);
+    if (shared.length >= size) shared = [];
+  }
+  return groups;
 }

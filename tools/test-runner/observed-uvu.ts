@@ -14,9 +14,15 @@ import { emitEvent } from './test-events.ts';
 type Uvu = typeof import('uvu');
 
 let suitesDefined = 0;
+let defaultSuite: number | undefined;
+
+/** Call BEFORE a file is loaded: uvu runs its suites, and none of the files before. */
+export function beginFile(): void {
+  defaultSuite = undefined;
+  Object.assign(globalThis, { UVU_QUEUE: [[null]], UVU_INDEX: 0 });
+}
 
 export function observed({ exec, suite, test }: Uvu): Uvu {
-  let defaultSuite: number | undefined;
   return {
     exec,
     suite: (title = '', context) => {

@@ -10,10 +10,11 @@ const SHORT_S = 20;
 /** Tests of random cases say so how to repeat the one that failed. */
 const AGAIN = /\b(?:again with|repeat with|repeat): +(.+)/g;
 
-export function printFile({ file, passed, failed, seconds, problems }: TestFileReport): void {
+export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
   const sum = `${passed} passed${failed > 0 ? `, ${failed} failed` : ''}`;
   const verdict = problems.length === 0 ? 'ok  ' : 'FAIL';
-  console.log(`${verdict}  ${nameOf(file).padEnd(62)} ${sum}, ${seconds.toFixed(1)} s`);
+  const times = `${seconds.toFixed(1)} s, CPU ${cpuS.toFixed(1)} s`;
+  console.log(`${verdict}  ${nameOf(file).padEnd(62)} ${sum}, ${times}`);
 }
 
 /** Returns whether all is well. */
@@ -44,7 +45,7 @@ function printSlowest(reports: readonly TestFileReport[]): void {
   console.log('');
 }
 
-function printProblems({ file, output, problems }: TestFileReport): void {
+function printProblems({ file, after, output, problems }: TestFileReport): void {
   console.log(`FAIL  ${nameOf(file)}`);
   for (const problem of problems) console.log(`      ${problem}`);
   const again = new Set(
@@ -52,6 +53,7 @@ function printProblems({ file, output, problems }: TestFileReport): void {
   );
   again.add(`${process.env.LONG === '1' ? 'LONG=1 ' : ''}node ${nameOf(file)}`);
   for (const command of again) console.log(`      again: ${command}`);
+  if (after.length > 0) console.log(`      in one process after: ${after.map(nameOf).join(' ')}`);
   console.log('');
 }
 

@@ -49,7 +49,15 @@ const runTests = suite<{ all: Run }>('run-tests');
 
 runTests.before(async (context) => {
   // More at once than there are cores: some of them only wait.
-  context.all = await run('--deadline-s', '1.5', '--concurrency', '6', fixtures);
+  context.all = await run(
+    '--deadline-s',
+    '1.5',
+    '--concurrency',
+    '4',
+    '--files-per-process',
+    '4',
+    fixtures,
+  );
 });
 
 /** Each broken fixture, and what its report must say. */
@@ -96,17 +104,21 @@ runTests('leaves no fixture without a reason', () => {
   assert.equal(found, names);
 });
 
+runTests('names the files that a red one has shared its process with', ({ all }) => {
+  assert.match(all.output, /^ +in one process after: .*good\.test/m);
+});
+
 runTests('shows where in the sources a test has failed', ({ all }) => {
   const section = sectionOf(all.output, 'failing-assertion.test');
   assert.match(section, /failing-assertion\.test\.ts:9:10/);
 });
 
 runTests('calls the good file green and shows none of its output', ({ all }) => {
-  assert.match(sectionOf(all.output, 'good.test'), /^ok .* 3 passed, [\d.]+ s\s*$/);
+  assert.match(sectionOf(all.output, 'good.test'), /^ok .* 3 passed, [\d.]+ s, CPU [\d.]+ s\s*$/);
 });
 
 runTests('takes no file for stuck that is long, and gets on', ({ all }) => {
-  assert.match(sectionOf(all.output, 'long.test'), /^ok .* 2 passed, [\d.]+ s$/m);
+  assert.match(sectionOf(all.output, 'long.test'), /^ok .* 2 passed, [\d.]+ s, CPU [\d.]+ s$/m);
 });
 
 runTests('ends with the sum of tests and exit code 1 on any failure', ({ all }) => {

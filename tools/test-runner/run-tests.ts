@@ -1,7 +1,8 @@
 /**
- * Runs every compiled test file, each in a fresh process, and says at the end how many tests passed.
+ * Runs every compiled test file, and says at the end how many tests passed.
  *
- *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N] [DIR]
+ *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
+ *       [--files-per-process N] [DIR]
  *
  * `--concurrency`: how many files run at once; twice as many as there are cores unless told otherwise.
  * `--deadline-s`: a file is red that gets no further for so long. The last line is `N passed, N failed`; the
@@ -11,19 +12,23 @@ import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { findTestFiles } from './find-test-files.ts';
+import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
+import { findTestFiles, groupFiles } from './find-test-files.ts';
 import { printFile, printSum } from './report.ts';
-import { runTestFile, type TestFileReport } from './test-file.ts';
+import { runTestFiles, type TestFileReport } from './test-file.ts';
 import { placeStandIn } from './uvu-stand-in.ts';
 
 /** Files that run at once, for each core: a test waits for threads, disks and servers half of its time. */
 const FILES_PER_CORE = 2;
+/** Most files of the short run would take longer to load and compile the product than to test it. */
+const FILES_PER_PROCESS = IS_LONG ? 1 : 12;
 
 interface Options {
   readonly folder: string;
   readonly filter: string;
   readonly concurrency: number;
   readonly deadlineS: number;
+  readonly filesPerProcess: number;
 }
 
 const dist = fileURLToPath(new URL('../..', import.meta.url));
@@ -42,6 +47,7 @@ function parseOptions(args: string[]): Options {
       filter: { type: 'string', default: '' },
       concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
       'deadline-s': { type: 'string', default: '120' },
+      'files-per-process': { type: 'string', default: `${FILES_PER_PROCESS}` },
     },
   });
   return {
@@ -49,6 +55,7 @@ function parseOptions(args: string[]): Options {
     filter: values.filter,
     concurrency: positive('concurrency', values.concurrency),
     deadlineS: positive('deadline-s', values['deadline-s']),
+    filesPerProcess: positive('files-per-process', values['files-per-process']),
   };
 }
 
@@ -59,13 +66,18 @@ function positive(name: string, text: string): number {
 }
 
 async function runAll(paths: readonly string[], options: Options): Promise<TestFileReport[]> {
-  const waiting = [...paths];
+  // Every lane has something to do, however few files there are.
+  const waiting = groupFiles(
+    paths,
+    Math.min(options.filesPerProcess, paths.length / options.concurrency),
+  );
   const done: TestFileReport[] = [];
   const lane = async (): Promise<void> => {
-    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const report = await runTestFile(file, options.deadlineS);
-      done.push(report);
-      printFile(report);
+    for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
+      const reports = await runTestFiles(group, options.deadlineS);
+      if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
+      done.push(...reports);
+      reports.forEach(printFile);
     }
   };
   await Promise.all(Array.from({ length: options.concurrency }, lane));

@@ -7,7 +7,7 @@
  */
 import { writeSync } from 'node:fs';
 
-/** A suite's number is its rank of definition in the file; titles need not be unique. */
+/** A suite's number is its rank of definition in the process; titles need not be unique. */
 export type TestEvent =
   | { readonly type: 'SuiteDefined'; readonly suite: number; readonly title: string }
   | { readonly type: 'TestDefined'; readonly suite: number }
@@ -37,8 +37,8 @@ export type TestEvent =
   | { readonly type: 'Finished' }
   /** The answer to ASKS_WHAT_IS_OPEN. */
   | { readonly type: 'Stuck'; readonly resources: readonly string[] }
-  /** The last one: what the process and the processes it waited for have used of the cores. */
-  | { readonly type: 'Exit'; readonly cpuS: number };
+  /** The last one of a file. `cpuS` includes the processes that it has waited for. */
+  | { readonly type: 'Ended'; readonly seconds: number; readonly cpuS: number };
 
 /** The signal by which the runner asks a test process that does not get on for what it has open. */
 export const ASKS_WHAT_IS_OPEN = 'SIGUSR2';
@@ -46,9 +46,12 @@ export const ASKS_WHAT_IS_OPEN = 'SIGUSR2';
 /** The descriptor of the event pipe in the test process; 0 to 2 are the standard streams. */
 export const EVENT_FD = 3;
 
+/** Between two files of one process, in its events and in its output. */
+export const NEXT_FILE = '\0next file\0';
+
 /** Blocks until the runner's pipe took the event. */
-export function emitEvent(event: TestEvent): void {
-  const bytes = Buffer.from(`${JSON.stringify(event)}\n`);
+export function emitEvent(event: TestEvent | typeof NEXT_FILE): void {
+  const bytes = Buffer.from(event === NEXT_FILE ? event : `${JSON.stringify(event)}\n`);
   let written = 0;
   while (written < bytes.length) {
     try {

@@ -1,22 +1,22 @@
 /**
- * Runs one test file in a process of its own, and a process group: whatever the file does to itself or leaves
- * behind, the runner lives to tell, and the next file is not disturbed.
+ * Runs test files in one process, and a process group: whatever a file does to itself or leaves behind, the
+ * runner lives to tell.
  *
  * A file may take as long as it likes while it gets on: with each test that ends, and each line that a test
- * prints. Who says nothing for `deadlineS` seconds, more on a busy machine, is asked what it has open, and
- * killed.
+ * prints. A file that says nothing for `deadlineS` seconds, more on a busy machine, is asked what it has
+ * open, and killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';
-import { performance } from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
 import { Patience } from '../../shared-memory/testing/patience.ts';
-import { ASKS_WHAT_IS_OPEN, EVENT_FD, parseEvents } from './test-events.ts';
+import { ASKS_WHAT_IS_OPEN, EVENT_FD, NEXT_FILE, parseEvents } from './test-events.ts';
 import { judge, type Verdict } from './verdict.ts';
 
 export interface TestFileReport extends Verdict {
   readonly file: string;
-  readonly seconds: number;
+  /** The files that its process has run before it. */
+  readonly after: readonly string[];
   readonly output: string;
 }
 
@@ -37,10 +37,15 @@ const running = new Set<ChildProcess>();
 process.on('exit', () => running.forEach(killGroup));
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(1));
 
-export async function runTestFile(file: string, deadlineS: number): Promise<TestFileReport> {
-  const startedMs = performance.now();
+/** Reports of the first files, at least one: the process may have ended before it came to the others. */
+export async function runTestFiles(
+  files: readonly string[],
+  deadlineS: number,
+): Promise<TestFileReport[]> {
   const deadlineMs = deadlineS * 1000;
-  const child = spawn(process.execPath, [testProcess, file], {
+  const child = spawn(process.execPath, [testProcess, ...files], {
+    // No test leaves the machine, and parsing these triples the time that Node takes to start.
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
   });
@@ -56,7 +61,7 @@ export async function runTestFile(file: string, deadlineS: number): Promise<Test
     if (!isFinished) patience.renew(deadlineMs);
   });
   const events = collect(child, [EVENT_FD], () => {
-    isFinished ||= events().includes('"Finished"');
+    isFinished = events().lastIndexOf('"Finished"') > events().lastIndexOf(NEXT_FILE);
     patience.renew(isFinished ? Math.min(LINGER_MS_MAX, deadlineMs) : deadlineMs);
   });
 
@@ -68,9 +73,15 @@ export async function runTestFile(file: string, deadlineS: number): Promise<Test
   await Promise.race([closed, sleep(PIPES_CLOSE_MS_MAX)]);
   running.delete(child);
 
-  const verdict = judge(parseEvents(events()), { code, signal, isStuck, deadlineS });
-  const seconds = (performance.now() - startedMs) / 1000;
-  return { ...verdict, file, seconds, output: output() };
+  const ofFiles = events().split(NEXT_FILE);
+  const outputs = output().split(NEXT_FILE);
+  return ofFiles.map((text, i) => {
+    const isLast = i === ofFiles.length - 1;
+    const end = isLast ? { code, signal, isStuck } : { code: 0, signal: null, isStuck: false };
+    const verdict = judge(parseEvents(text), { ...end, deadlineS });
+    const after = files.slice(0, i);
+    return { ...verdict, file: files[i], after, output: outputs.at(i - ofFiles.length) ?? '' };
+  });
 }
 
 function killGroup(child: ChildProcess): void {

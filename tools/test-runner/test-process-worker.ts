@@ -1,21 +1,22 @@
 /**
- * Entry of a test process: loads one test file and runs its suites.
+ * Entry of a test process: loads test files one after the other and runs their suites. A file is over when
+ * the process would end. After a red one it does end.
  *
- *     node test-process-worker.js /abs/path/of/x.test.js 3>events
+ *     node test-process-worker.js /abs/path/of/x.test.js … 3>events
  *
  * Globals are set here and not by `--import`, because worker threads inherit the options of their process
  * and would each load them again.
  */
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
-import { describe, observed } from './observed-uvu.ts';
-import { ASKS_WHAT_IS_OPEN, emitEvent } from './test-events.ts';
+import { collectGarbage } from '../../tango-objects/testing/heap-bytes.ts';
+import { beginFile, describe, observed } from './observed-uvu.ts';
+import { ASKS_WHAT_IS_OPEN, emitEvent, NEXT_FILE } from './test-events.ts';
 
-const [, , file] = process.argv;
-// As if it had been started by itself: tests print the command that repeats them.
-process.argv.splice(1, 1);
+const files = process.argv.splice(2);
 /** Linux counts so, on whatever processor. */
 const TICKS_A_SECOND = 100;
 
@@ -23,12 +24,11 @@ const TICKS_A_SECOND = 100;
 if (process.env.LONG !== '1') setFlagsFromString('--interrupt-budget=1000000');
 
 // uvu reads this once when it is loaded, and then leaves the start of the tests to us.
-Object.assign(globalThis, { UVU_DEFER: 1, UVU_QUEUE: [[null]], UVU_INDEX: 0 });
-Object.assign(globalThis, { observeUvu: observed });
+Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 
-process.on('exit', () => {
-  emitEvent({ type: 'Exit', cpuS: cpuSeconds() });
-});
+let used = { seconds: 0, cpuS: 0 };
+
+process.on('exit', endFile);
 process.on(ASKS_WHAT_IS_OPEN, () => {
   emitEvent({ type: 'Stuck', resources: [...new Set(process.getActiveResourcesInfo())] });
   process.exit(1);
@@ -37,16 +37,39 @@ process.on('uncaughtExceptionMonitor', (thrown: unknown, origin) => {
   emitEvent({ type: 'Crashed', origin, message: describe(thrown) });
 });
 
-if (await load(file)) {
+for (const file of files) {
+  // As if it had been started by itself: tests print the command that repeats them.
+  process.argv[1] = file;
+  beginFile();
+  await load(file);
   const { exec } = await import('uvu');
   await exec();
   emitEvent({ type: 'Finished' });
+  if (file === files.at(-1)) break;
+  await once(process, 'beforeExit');
+  if (process.exitCode) break;
+  // Linux starts no process for one that has mapped too much, and closed logs count until they are collected.
+  collectGarbage();
+  endFile();
+  emitEvent(NEXT_FILE);
+  process.stdout.write(NEXT_FILE);
+  // Node says `beforeExit` again only if its event loop has had something to do.
+  await new Promise(setImmediate);
 }
 
-async function load(path: string): Promise<boolean> {
+function endFile(): void {
+  const before = used;
+  used = { seconds: process.uptime(), cpuS: cpuSeconds() };
+  emitEvent({
+    type: 'Ended',
+    seconds: used.seconds - before.seconds,
+    cpuS: used.cpuS - before.cpuS,
+  });
+}
+
+async function load(path: string): Promise<void> {
   try {
     await loadModule(path);
-    return true;
   } catch (thrown) {
     emitEvent({ type: 'LoadFailed', message: describe(thrown) });
     console.error(thrown);

@@ -22,7 +22,8 @@ export interface Verdict {
   readonly skipped: number;
   /** One sentence each; empty exactly when the file is green. */
   readonly problems: readonly string[];
-  /** What the file used of the cores, in seconds; 0 if it was killed. */
+  /** How long the file took, and what it used of the cores; 0 if it was killed. */
+  readonly seconds: number;
   readonly cpuS: number;
   /** The test that took longest. */
   readonly slowest: { readonly name: string; readonly ms: number };
@@ -47,6 +48,7 @@ interface FileState {
   finished: boolean;
   /** What a stuck process has open, if it could say so. */
   open: readonly string[] | undefined;
+  seconds: number;
   cpuS: number;
   slowest: Verdict['slowest'];
   /** Set once an event explained why the process ended early. */
@@ -60,6 +62,7 @@ export function judge(events: readonly TestEvent[], end: ProcessEnd): Verdict {
     running: undefined,
     finished: false,
     open: undefined,
+    seconds: 0,
     cpuS: 0,
     slowest: { name: '', ms: 0 },
     explained: false,
@@ -81,7 +84,8 @@ export function judge(events: readonly TestEvent[], end: ProcessEnd): Verdict {
     problems.push(`crashed: exit code ${end.code} although every test passed`);
   }
   const failed = Math.max(defined - passed, problems.length > 0 ? 1 : 0);
-  return { passed, failed, skipped, problems, cpuS: state.cpuS, slowest: state.slowest };
+  const { seconds, cpuS, slowest } = state;
+  return { passed, failed, skipped, problems, seconds, cpuS, slowest };
 }
 
 function applyEvent(state: FileState, event: TestEvent): void {
@@ -136,7 +140,8 @@ function applyEvent(state: FileState, event: TestEvent): void {
     case 'Stuck':
       state.open = event.resources;
       return;
-    case 'Exit':
+    case 'Ended':
+      state.seconds = event.seconds;
       state.cpuS = event.cpuS;
       return;
     default:

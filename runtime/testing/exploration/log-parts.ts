@@ -168,7 +168,7 @@ function smallBuffers({ replicas, spares, processes }: PartSizes): LogBuffers {
   return {
     sizes,
     units: Array.from({ length: count }, () => allocateUnit(unit)),
-    sequencer: allocateSequencer({ backpointers: K, streamsMax: STREAMS_MAX }),
+    sequencer: allocateSequencer({ backpointers: K, streamsMax: STREAMS_MAX, grantsKept: SLOTS }),
     layoutStore: allocateRegisters(EPOCHS_MAX, AREA_BYTES),
     threads: allocateThreadTable(threads),
     homes: allocateHomeTable(HOMES),
