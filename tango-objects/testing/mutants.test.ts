@@ -1,13 +1,18 @@
-/**
- * The test of the tests of objects: each rule of runtime/objects is broken in a copy of the compiled sources,
- * and a case has to see it. VERBOSE=1 prints how it fails, MUTANT=words runs those with these words in their
- * name.
- */
+/** The test of the tests: each rule is broken in a copy of the compiled sources, and a test has to see it. */
 import { suite } from 'uvu';
+import { LOG_MUTANTS } from '../../runtime/testing/log-mutants.ts';
+import { RECOVERY_MUTANTS } from '../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
+import { ANOMALY_MUTANTS } from './anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 
-const mutants = suite('mutants of objects');
-testMutants(mutants, [...COMMIT_MUTANTS, ...OBJECT_MUTANTS]);
+const mutants = suite('mutants');
+testMutants(mutants, [
+  ...LOG_MUTANTS,
+  ...RECOVERY_MUTANTS,
+  ...ANOMALY_MUTANTS,
+  ...COMMIT_MUTANTS,
+  ...OBJECT_MUTANTS,
+]);
 mutants.run();

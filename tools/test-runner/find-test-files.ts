@@ -19,7 +19,7 @@ const LONGEST_FIRST = [
 
 /** In the text of a file that measures its process, or changes it for good. */
 const NEEDS_OWN_PROCESS =
-  /heapBytes|memoryUsage|cpuUsage|\/proc\/self|node:inspector|node:test|fake-timers|^process\.|process\.on\(/m;
+  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
 
 /** Absolute when `folder` is; only paths that contain `filter`. The longest come first. */
 export function findTestFiles(folder: string, filter = ''): string[] {

@@ -84,7 +84,9 @@ function chooser(seed: number): (count: number) => number {
   };
 }
 
-for (const name of ['2A 1F 1G', '2G 1A 1F, different units', '1A 1R 1G, rebuild', '2A 1R']) {
+const WALKED = ['2A 1F 1G', '2G 1A 1F, different units', '1A 1R 1G, rebuild', '2A 1R'];
+
+for (const name of CONFIGURATION === undefined ? WALKED : []) {
   exploration(`what is put together of steps is what processes do: ${name}`, () => {
     const configuration = configurationOf(name);
     assert.ok(configuration);

@@ -17,15 +17,34 @@ import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { Patience } from '../../../shared-memory/testing/patience.ts';
 
 export interface Mutation {
-  readonly what: string;
   /** Modules that are edited, without their extension. */
   readonly file: string | readonly string[];
   /** Text of the compiled module, and what replaces it: once, if not 'everywhere'. */
   readonly edits: readonly (readonly [from: string, to: string, where?: 'everywhere'])[];
 }
 
-export const ORIGINAL: Mutation = { what: 'nothing is edited', file: [], edits: [] };
+/** A test file. A string chooses a case of it, a regular expression is what it has to print as it fails. */
+export type SeenBy = readonly [
+  test: string,
+  words?: string | RegExp | undefined,
+  env?: Environment,
+];
 
+type Environment = Readonly<Record<string, string>>;
+
+/** A rule, and the test that has to see that it is broken. */
+export interface SeenMutation extends Mutation {
+  readonly what: string;
+  /** Edits of further modules. */
+  readonly with?: readonly Mutation[];
+  readonly seenBy: SeenBy;
+  /** A second test that has to see it. */
+  readonly andBy?: SeenBy;
+  /** The edit breaks no rule: the test has to pass. */
+  readonly isHarmless?: true;
+}
+
+const PARTS = ['shared-memory', 'actors', 'runtime', 'tango-objects'];
 const EXTENSION = extname(import.meta.url);
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Threads of the tests import the package by its name: they have the edits as well. */
@@ -36,16 +55,10 @@ const INDEX = ['tango-objects/tango', 'actors/tango-error']
 /** A mutant may loop for ever. */
 const TIMEOUT_MS = 100_000;
 
-export class MutantCopy {
-  readonly #parts: readonly string[];
+class MutantCopy {
   /** As they are compiled: the modules that are edited now, by their path. */
   readonly #before = new Map<string, string>();
   #folder = '';
-
-  /** `parts`: the folders that a test needs. */
-  constructor(parts: readonly string[]) {
-    this.#parts = parts;
-  }
 
   /** Copies the compiled sources. */
   open(): void {
@@ -57,7 +70,7 @@ export class MutantCopy {
     const wanted = (path: string): boolean => !/\.(?:d\.ts|map)$/.test(path);
     // Actor threads have their code there, as it is without the edits.
     const joined = existsSync(join(ROOT, 'joined')) ? ['joined'] : [];
-    for (const part of [...this.#parts, ...joined]) {
+    for (const part of [...PARTS, ...joined]) {
       cpSync(join(ROOT, part), join(this.#folder, part), { recursive: true, filter: wanted });
     }
   }
@@ -67,7 +80,7 @@ export class MutantCopy {
   }
 
   /** Edits the copy, which is whole but for that; returns its folder. Throws where there is no such text. */
-  edit(...mutations: readonly Omit<Mutation, 'what'>[]): string {
+  edit(...mutations: readonly Mutation[]): string {
     for (const [path, text] of this.#before) writeFileSync(path, text);
     this.#before.clear();
     for (const { file, edits } of mutations) {
@@ -90,19 +103,12 @@ export class MutantCopy {
   }
 }
 
-export interface Ended {
-  /** The exit code; null if it was killed, since it went on for too long. */
-  readonly status: number | null;
-  readonly output: string;
-}
-
-/** Runs Node with these arguments to its end. */
-export async function runNode(
-  args: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
-  cwd = process.cwd(),
-): Promise<Ended> {
-  const child = spawn(process.execPath, args, { cwd, env: { ...process.env, ...env } });
+/** Runs a test of the copy in `folder`. `status` is null if it went on for too long. */
+async function runTest(folder: string, [test, words, own]: SeenBy, amounts: Environment) {
+  const CASE = typeof words === 'string' ? words : undefined;
+  // Some cases are in the long run alone.
+  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, ...amounts, ...own };
+  const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
   const patience = new Patience(TIMEOUT_MS, () => child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
@@ -118,15 +124,6 @@ export async function runNode(
   return { status, output };
 }
 
-/** How a test fails in a process of its own; undefined: it does not, or has not ended, as mutants may. */
-export async function failureOf(
-  path: string,
-  env: Readonly<Record<string, string | undefined>>,
-): Promise<string | undefined> {
-  const { status, output } = await runNode([path], env);
-  return status === null || status === 0 ? undefined : output;
-}
-
 /** What a suite of uvu has. */
 interface Suite {
   (name: string, body: () => void | Promise<void>): void;
@@ -135,57 +132,42 @@ interface Suite {
   skip(...test: never[]): void;
 }
 
-/** A rule, and the test file that has to see that it is broken. */
-export interface SeenMutation extends Mutation {
-  readonly seenBy: readonly [test: string, words?: string | RegExp];
-}
-
 /**
  * Defines the tests of these mutants; the short run breaks one rule. `MUTANT=words` chooses those with these
- * words in their name, `VERBOSE=1` prints how they are seen. A string in `seenBy` chooses a case of the file,
- * a regular expression is what it has to print.
+ * words in their name or their test, `VERBOSE=1` prints how they are seen.
  */
 export function testMutants(
   mutants: Suite,
   all: readonly SeenMutation[],
-  env: Readonly<Record<string, string>> = {},
+  amounts: Environment = {},
 ): void {
   const { MUTANT, VERBOSE } = process.env;
-  const chosen =
-    MUTANT === undefined ? someOf(all, 1) : all.filter(({ what }) => what.includes(MUTANT));
-  const source = new MutantCopy(['shared-memory', 'actors', 'runtime', 'tango-objects']);
+  const isNamed = ({ what, seenBy }: SeenMutation) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
+  const chosen = MUTANT === undefined ? someOf(all, 1) : all.filter(isNamed);
+  const source = new MutantCopy();
+  const edit = (mutant: SeenMutation): string => source.edit(mutant, ...(mutant.with ?? []));
   mutants.before(() => source.open());
   mutants.after(() => source.close());
 
-  // Some cases are in the long run alone.
-  const failure = (copy: string, [test, words]: SeenMutation['seenBy']) =>
-    failureOf(join(copy, `${test}.test${EXTENSION}`), {
-      ...env,
-      LONG: '1',
-      SEED: undefined,
-      CASE: typeof words === 'string' ? words : undefined,
-    });
-
-  mutants('the text of each rule is there to be edited', () => {
-    for (const mutant of all) source.edit(mutant);
-  });
+  mutants('the text of each rule is there to be edited', () => all.forEach(edit));
 
   for (const mutant of chosen) {
-    const { what, seenBy } = mutant;
-    mutants(`${seenBy.join(': ')} sees that ${what}`, async () => {
-      const seen = await failure(source.edit(mutant), seenBy);
-      if (VERBOSE) console.log(`${what}\n${seen}`);
-      const expected = seenBy[1] instanceof RegExp ? seenBy[1] : /FAIL/;
-      if (!expected.test(seen ?? '')) throw new Error(`${expected} was expected: ${seen}`);
-    });
+    const { what, seenBy, andBy, isHarmless = false } = mutant;
+    for (const by of andBy === undefined ? [seenBy] : [seenBy, andBy]) {
+      mutants(`${by[0]} ${isHarmless ? 'accepts' : 'sees'} that ${what}`, async () => {
+        const { status, output } = await runTest(edit(mutant), by, amounts);
+        if (VERBOSE) console.log(`${what}\n${output}`);
+        const expected = by[1] instanceof RegExp ? by[1] : /FAIL/;
+        const isSeen = status !== null && status !== 0 && expected.test(output);
+        if (isHarmless ? status === 0 : isSeen) return;
+        throw new Error(`${isHarmless ? 'success' : expected} was expected: ${output}`);
+      });
+    }
   }
 
   // The run itself has all tests of the original; this one shows that its copy is whole.
   inLongRun(mutants)('the original passes where a mutant fails', async () => {
-    const copy = source.edit(ORIGINAL);
-    for (const { seenBy } of chosen.slice(0, 1)) {
-      const seen = await failure(copy, seenBy);
-      if (seen !== undefined) throw new Error(seen);
-    }
+    const { status, output } = await runTest(source.edit(), all[0].seenBy, amounts);
+    if (status !== 0) throw new Error(output);
   });
 }

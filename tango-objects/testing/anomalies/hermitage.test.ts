@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { chosen } from '../chosen-cases.ts';
 import { exploreAll } from './explore.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';
@@ -17,7 +18,7 @@ import {
 } from './scenario-parts.ts';
 import { BodyAborts, type ScanCall } from './transaction-spec.ts';
 
-const hermitage = suite('hermitage');
+const hermitage = chosen(suite('hermitage'));
 const settle = (): Promise<void> => new Promise((done) => setImmediate(done));
 const PARTS: Mode = { layout: 'two objects', fault: 'none', grain: 'parts' };
 
@@ -54,6 +55,8 @@ explores(70, {
       keys: 'x',
       *body(s) {
         s.set('x', 101);
+        // The read makes the view try the change out.
+        s.get('x');
         yield;
         throw new BodyAborts('T1 does not want to');
       },
@@ -413,6 +416,16 @@ explores(4_400, {
     { layout: 'partial hosts', fault: 'kill', grain: 'whole' },
     { layout: 'partial hosts', fault: 'failover', grain: 'whole' },
   ],
+});
+
+explores(6, {
+  name: 'no false conflict: a change of another key aborts nothing',
+  keys: 'z',
+  modes: [{ layout: 'partial hosts', fault: 'none', grain: 'parts' }],
+  transactions: [{ name: 'T1', body: (s) => s.set('y', s.get('x') ?? 0) }, blind('T2', { z: 1 })],
+  // Every execution is checked for a conflict without a cause.
+  expect: () => 'ended',
+  ends: { none: ['ended'] },
 });
 
 hermitage.run();

@@ -1,0 +1,212 @@
+/**
+ * Rules of appends, reads, streams and trims that mutants.test.ts breaks, and which test has to see it.
+ *
+ * Not here, since no seed can see them: a rebuilt unit that joins at the head (its copy is whole by
+ * then, so every order of the chain is right); a token of an old epoch written in the new one (a new
+ * sequencer serves only after every position below it was decided, so the write meets junk); a lock
+ * that is broken before its owner has died, and a read that does not look at the projection again
+ * (no thread stalls within a lock or a read here; the explorers see to that).
+ */
+import type { SeenBy, SeenMutation } from './simulation/mutant-copy.ts';
+
+/** `first` is a seed that sees it. A change of the log may shift the seeds: then those after it are tried. */
+export function seedsFrom(first: number): SeenBy {
+  const env = { FIRST_SEED: `${first}`, SEEDS: '6000' };
+  return ['runtime/testing/simulation/simulation', /seed \d+ fails.*/, env];
+}
+
+export function explored(configuration: string, violation?: RegExp): SeenBy {
+  return ['runtime/testing/exploration/exploration', violation, { CONFIGURATION: configuration }];
+}
+
+export function paper(name: string): SeenBy {
+  return [`runtime/testing/papers/${name}`];
+}
+
+export const LOG_MUTANTS: readonly SeenMutation[] = [
+  {
+    what: 'a unit serves its sealed epoch',
+    file: 'actors/unit-steps',
+    edits: [['request.epoch <= sealed', 'request.epoch < sealed']],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'a unit serves the epoch after its sealed one only',
+    file: 'actors/unit-steps',
+    edits: [['request.epoch <= sealed', 'request.epoch !== sealed + 1']],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'a seal does not wait for operations in flight',
+    file: 'runtime/recovery/reconfigure',
+    edits: [['!quiescence.passed() && client.isCurrent', 'false']],
+    seenBy: paper('corfu-paper'),
+    andBy: seedsFrom(345),
+  },
+  {
+    what: 'a filler begins at the tail',
+    file: 'runtime/log/chain',
+    edits: [
+      [
+        'atHead = yield* chain.ask(0, MessageType.UNIT_FILL);',
+        'atHead = yield* chain.ask(chain.units.length - 1, MessageType.UNIT_FILL);',
+      ],
+    ],
+    seenBy: seedsFrom(1),
+    andBy: explored('2A 1F', /replicas disagree/),
+  },
+  {
+    what: 'a filler that has lost the head goes on with junk',
+    file: 'runtime/log/chain',
+    edits: [
+      [
+        'atHead = yield* chain.ask(0, MessageType.UNIT_FILL);',
+        'atHead = yield* chain.ask(0, MessageType.UNIT_FILL); if (atHead === 1) atHead = 0;',
+      ],
+    ],
+    seenBy: seedsFrom(208),
+    andBy: explored('2A 1F', /replicas disagree/),
+  },
+  {
+    what: 'a trim that overtakes a writer fills below the head',
+    file: 'runtime/log/chain',
+    edits: [
+      [
+        'yield* finishPrefixTrim(chain.client, chain.units, index, chain.epoch);\n',
+        'yield* chain.ask(index, MessageType.UNIT_FILL);\n',
+      ],
+    ],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'finishing a prefix trim for the tail skips the replicas above it',
+    file: 'runtime/log/chain',
+    edits: [['for (let i = 1; i <= index; i++)', 'for (let i = index; i <= index; i++)']],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'an append that is sealed out below the head takes another position',
+    file: 'runtime/log/append-procedure',
+    edits: [['if (atHead && !uncertain)', 'if (true)']],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'a read is answered from the head',
+    file: 'runtime/log/look',
+    edits: [['chain[chain.length - 1]', 'chain[0]']],
+    seenBy: paper('corfu-paper'),
+    andBy: explored('2A 1R', /was read as/),
+  },
+  {
+    what: 'a projection that was replaced says that a position is lost',
+    file: 'runtime/log/look',
+    edits: [['(client.map === map && client.isCurrent)', 'true']],
+    seenBy: paper('streams-paper'),
+  },
+  {
+    what: 'a read beyond the tail fills',
+    file: 'runtime/log/read',
+    edits: [['if (position >= client.tail())', 'if (false)']],
+    seenBy: seedsFrom(48),
+  },
+  {
+    what: 'what one chain has trimmed counts as the prefix of the log',
+    file: 'runtime/log/read',
+    edits: [['.every(({ unit, address }) =>', '.some(({ unit, address }) =>']],
+    seenBy: paper('streams-paper'),
+  },
+  {
+    what: 'a writer appends again when it meets its own value below the head',
+    file: 'runtime/log/append-procedure',
+    edits: [['if (atHead && !(yield*', 'if (!atHead || !(yield*']],
+    seenBy: seedsFrom(9),
+  },
+  {
+    what: 'a writer appends again when the answer of the head is lost',
+    file: 'runtime/log/append-procedure',
+    edits: [['uncertain ||= atHead;', "if (atHead) return 'lost';"]],
+    seenBy: seedsFrom(57),
+  },
+  {
+    what: 'equal length and sequence count as equal identity',
+    file: 'runtime/log/append-procedure',
+    edits: [['reader.writerThread === header.writerThread', 'true']],
+    seenBy: paper('corfu-paper'),
+  },
+  {
+    what: 'a position that a new epoch has filled counts as appended',
+    file: 'runtime/log/append-procedure',
+    edits: [
+      [
+        "if (entry.kind === 'junk')\n        return 'lost'",
+        "if (entry.kind === 'junk')\n        return 'done'",
+      ],
+    ],
+    seenBy: seedsFrom(38),
+  },
+  {
+    what: 'a late reply answers the next request',
+    file: 'runtime/log/request-table',
+    edits: [['if (operation !== (slot | (this.#generations[slot] << SLOT_BITS)))', 'if (false)']],
+    seenBy: seedsFrom(1),
+  },
+  {
+    what: 'the sequencer forgets the second stream of an entry',
+    file: 'shared-memory/sequencer-memory',
+    edits: [
+      [
+        'this.pushStreamPosition(found[i], position);',
+        'if (i !== 1) this.pushStreamPosition(found[i], position);',
+      ],
+    ],
+    seenBy: seedsFrom(2),
+  },
+  {
+    what: 'a header lacks the latest position of its stream',
+    file: 'shared-memory/sequencer-memory',
+    edits: [['position, records, latest, k);', 'position, records, latest + 1, k);']],
+    seenBy: seedsFrom(7),
+  },
+  {
+    what: 'a pointer too far for 16 bits counts as none',
+    file: 'shared-memory/stream-header',
+    edits: [
+      ['if (distance === NONE)', 'if (distance === NONE || (i > 0 && distance === UNKNOWN))'],
+    ],
+    seenBy: paper('streams-paper'),
+  },
+  {
+    what: 'the scan for earlier entries ends at the first junk',
+    file: 'runtime/log/stream-reader',
+    edits: [
+      ["if (met === 'nothing')\n                continue;", "if (met === 'nothing')\n return -1;"],
+    ],
+    seenBy: seedsFrom(10),
+  },
+  {
+    what: 'a chunk is freed although entries in it are above the trim',
+    file: 'shared-memory/chunk-table',
+    edits: [
+      [
+        'state !== ChunkState.PARTIAL || this.usedLimit(chunk) > watermark',
+        'state !== ChunkState.PARTIAL',
+      ],
+      ['if (this.usedLimit(chunk) <= watermark)', 'if (true)'],
+    ],
+    seenBy: seedsFrom(9),
+  },
+  {
+    what: 'what is trimmed is not reclaimed',
+    file: 'shared-memory/chunk-table',
+    edits: [
+      ['if (state !== ChunkState.PARTIAL || this.usedLimit(chunk) > watermark)', 'if (true)'],
+    ],
+    seenBy: seedsFrom(2),
+  },
+  {
+    what: 'an append does not tell up to which address its chunk is in use',
+    file: 'runtime/log/append-operation',
+    edits: [['.willPublish(', '.chunkOfNothing?.(', 'everywhere']],
+    seenBy: seedsFrom(1),
+  },
+];

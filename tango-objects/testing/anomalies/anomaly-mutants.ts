@@ -1,0 +1,78 @@
+/** Rules of transactions that mutants.test.ts breaks: one for each check that every execution has to pass. */
+import type { SeenBy, SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const READ_SET = 'runtime/objects/records/read-set';
+const TRANSACTION = 'runtime/objects/changes/transaction';
+const STALE = /read what .* has changed before it/;
+
+export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
+  {
+    what: 'what was read is no part of the decision',
+    file: READ_SET,
+    edits: [before('isTouchedBy(record) {', 'return false;')],
+    seenBy: hermitage('G2-item', STALE),
+  },
+  {
+    what: 'a read is hidden from its transaction',
+    file: TRANSACTION,
+    edits: [before('read(participant, key) {', 'return;')],
+    seenBy: hermitage('G2-item', STALE),
+  },
+  {
+    what: 'a scan registers no read',
+    file: TRANSACTION,
+    edits: [before('read(participant, key) {', 'if (key === undefined) return;')],
+    seenBy: hermitage('by entries', STALE),
+  },
+  {
+    what: 'each client decides by something of its own',
+    file: READ_SET,
+    edits: [
+      before('isTouchedBy(record) {', 'ReadSet.n ??= 0; if (ReadSet.n++ % 3 === 0) return false;'),
+    ],
+    seenBy: hermitage('G2-item', /views of . differ|was told|is lost/),
+  },
+  {
+    what: 'every change counts as one of what was read',
+    file: READ_SET,
+    edits: [
+      before('isTouchedBy(record) {', 'return true;'),
+      before('has(stream) {', 'return true;'),
+    ],
+    seenBy: hermitage('no false conflict', /is in conflict with no other/),
+  },
+  {
+    what: 'what a body has tried stays in its view',
+    file: TRANSACTION,
+    edits: [before('takeBack() {', 'return;')],
+    seenBy: hermitage('by its own will', /views of . differ|its list is/),
+  },
+  {
+    what: 'an entry is appended twice',
+    file: 'runtime/log/log-client',
+    edits: [
+      before(
+        'append(payload, streams, urgent, completion, kind = EntryKind.APPLICATION) {',
+        'const copy = { done() {}, failed() {}, isCopy: true }; ' +
+          "const isTwice = !completion.isCopy && Buffer.from(payload).includes(' T1'); " +
+          'if (isTwice) this.append(payload, streams, urgent, copy, kind);',
+      ),
+    ],
+    seenBy: hermitage('G0', /duplicate/),
+  },
+  {
+    what: 'a transaction begins with the view as it is',
+    file: 'tango-objects/testing/anomalies/program',
+    edits: [['await views.sync()', 'await views.position']],
+    seenBy: hermitage('G1b', /realtime/),
+  },
+];
+
+/** Puts `code` before the first statement of a method. */
+function before(head: string, code: string): [string, string] {
+  return [head, `${head} ${code}`];
+}
+
+function hermitage(scenario: string, told: RegExp): SeenBy {
+  return ['tango-objects/testing/anomalies/hermitage', told, { CASE: scenario }];
+}
