@@ -105,7 +105,7 @@ export type {
 } from './tango-objects/pool/pool-options.ts';
 export type { PoolStats, TangoPool, TaskTimes } from './tango-objects/pool/tango-pool.ts';
 export type { TaskModule } from './tango-objects/pool/task-types.ts';
-export { attach, open, Tango, TangoSnapshot } from './tango-objects/tango.ts';
+export { attach, type ExportOptions, open, Tango, TangoSnapshot } from './tango-objects/tango.ts';
 export { TangoCounter } from './tango-objects/tango-counter.ts';
 export { type LedgerEntriesOptions, TangoLedgers } from './tango-objects/tango-ledgers.ts';
 export { TangoList } from './tango-objects/tango-list.ts';
@@ -116,3 +116,5 @@ export { TangoQueue } from './tango-objects/tango-queue.ts';
 export { TangoRegister } from './tango-objects/tango-register.ts';
 export { TangoSet } from './tango-objects/tango-set.ts';
 export { TangoSortedMap } from './tango-objects/tango-sorted-map.ts';
+export type { ObjectInfo } from './tango-objects/watching/object-info.ts';
+export type { TangoEvents } from './runtime/log/events.ts';

@@ -23,6 +23,8 @@ export const THREAD_COUNTERS = [
   'trims',
   'checkpoints',
   'reconfigurations',
+  /** Attempts of transactions that have lost. */
+  'conflicts',
 ] as const;
 
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];

@@ -4,7 +4,7 @@ import { TangoError } from '../actors/tango-error.ts';
 import type { ThreadCounter } from '../actors/thread-counters.ts';
 import { apart } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
-import type { Dashboard, DashboardOptions } from './dashboard/dashboard.ts';
+import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { asSignal, checkFunction, checkInteger, checkKeys } from './log/arguments.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
 import { untilKept, untilRefused, untilTrimsKept } from './log/kept.ts';
@@ -19,7 +19,7 @@ import type {
 } from './objects/changes/transact-options.ts';
 import { statesMax } from './objects/checkpoints/states-warning.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
-import type { ObjectsAt } from './objects/history/history.ts';
+import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
 import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
@@ -292,6 +292,11 @@ export class Tango implements AsyncDisposable {
     return next;
   }
 
+  /** @internal For what looks at objects without opening them. */
+  protected get world(): PastWorld {
+    return this.#views.past.world;
+  }
+
   /** What a copy of the log needs of this thread. */
   #copied() {
     const { client } = this.#parts.link;
@@ -321,6 +326,7 @@ export class Tango implements AsyncDisposable {
     const { client } = link;
     link.publishCounters();
     const { sequencer } = memory;
+    const [used, limit] = [memory.views.states(), statesMax(memory)];
     return {
       log: {
         tail: client.tail(),
@@ -331,7 +337,8 @@ export class Tango implements AsyncDisposable {
       },
       thread: difference(memory.counters.read(link.thread), this.#countedBefore),
       all: memory.counters.sum(),
-      states: { bytes: memory.views.states(), bytesMax: statesMax(memory) },
+      memory: { used, limit },
+      states: { bytes: used, bytesMax: limit },
       views: { position: this.#views.position, objects: this.#views.hosted.count },
       busy: client.busy,
       attached: attachedTo(memory),
@@ -348,8 +355,12 @@ export class Tango implements AsyncDisposable {
     this.#gate.check();
     const { openDashboard } = await apart(() => import('./dashboard/dashboard.ts'));
     const closed = (): TangoError => this.#gate.closed();
-    return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed));
+    const objects = await this.objectPages?.();
+    return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed, objects));
   }
+
+  /** @internal */
+  protected objectPages?(): Promise<ObjectPages>;
 
   /** Figures of the actor threads; empty in every thread but the owner. */
   async actorStats(): Promise<readonly ActorThreadStats[]> {

@@ -75,6 +75,11 @@ export class LockLines {
   #idle = new Map<string, number>();
   #floor = 0;
 
+  /** The names of the locks that are held. */
+  *held(): Iterable<string> {
+    for (const [lock] of this.#lines.map) yield lock;
+  }
+
   /** Those that hold the lock, and have a token above `above`; the newest first. */
   *holders(lock: string, above = 0): Iterable<Holder> {
     for (let key = this.#lines.map.get(lock)?.newest; key !== undefined; ) {

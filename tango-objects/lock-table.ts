@@ -111,6 +111,12 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return part;
   }
 
+  /** The names of the locks that are held; valid until the next read. */
+  held(): Iterable<string> {
+    this.ready();
+    return this.#lines.held();
+  }
+
   holder(lock: string): LockHolder | undefined {
     this.ready(lock);
     const holder = this.#lines.holder(lock);

@@ -1,7 +1,11 @@
 /** Tango, with calls for the built-in objects. */
+
+import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { keepName, TangoError } from '../actors/tango-error.ts';
+import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
-import type { ObjectType } from '../runtime/objects/base/object-type.ts';
+import { takeTurns } from '../runtime/log/loop-turns.ts';
+import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
@@ -27,11 +31,19 @@ import { TangoQueue } from './tango-queue.ts';
 import { TangoRegister } from './tango-register.ts';
 import { TangoSet } from './tango-set.ts';
 import { TangoSortedMap } from './tango-sorted-map.ts';
+import { metricsText } from './watching/metrics.ts';
+import { type ObjectInfo, objectInfos } from './watching/object-info.ts';
+
+export interface ExportOptions {
+  /** The names of the objects to export; default: all. */
+  readonly objects?: readonly string[] | undefined;
+}
 
 /** One thread's access to a log and its objects. For the errors of the objects' calls see object(). */
 export class Tango extends TangoOfLog {
   static {
     keepName(Tango, 'Tango');
+    takeTurns(Tango, 'objects');
   }
 
   readonly #pools: OpenPools;
@@ -148,6 +160,48 @@ export class Tango extends TangoOfLog {
   /** A tree of nodes with ZooKeeper's interface. */
   namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
     return opened<TangoNamespace<T>>(this, TangoNamespace, name, options);
+  }
+
+  /** All objects but locks, in the order of their creation. Opens none. Rejects with ERR_CLOSED. */
+  async objects(): Promise<ObjectInfo[]> {
+    this.world.gate.check();
+    await this.settled();
+    return objectInfos(this.world);
+  }
+
+  /**
+   * The lines of `tangolog export`, each with its line break: the objects as they are at one moment, after
+   * the iteration has begun and before its first line. All threads go on meanwhile, however slowly it is
+   * read. Before the first line it rejects with ERR_INVALID_ARGUMENT (there is no such object),
+   * ERR_UNSUPPORTED (a class of your own keeps places in the log), ERR_CLOSED; wrong options throw at once.
+   */
+  export(options: ExportOptions = {}): AsyncIterable<string> {
+    checkKeys('export', options, ['objects']);
+    const { objects } = options;
+    if (objects === undefined) return this.#export(undefined);
+    if (!Array.isArray(objects)) throw invalid('objects', objects, 'an array of names');
+    return this.#export(new Set(Array.from(objects, checkName)));
+  }
+
+  async *#export(names: ReadonlySet<string> | undefined): AsyncIterable<string> {
+    const { runningExport } = await apart(() => import('./export/running-export.ts'));
+    this.world.gate.check();
+    await this.settled();
+    yield* runningExport(this.world, names);
+  }
+
+  /**
+   * Figures of all threads of this process, and of the objects that are open in this one, as text for
+   * Prometheus: docs/metrics.md. Reads these objects. Throws ERR_CLOSED.
+   */
+  metrics(): string {
+    return metricsText(this.world, this.stats());
+  }
+
+  /** @internal */
+  protected override async objectPages(): Promise<ObjectPages> {
+    const { SurveyedPages } = await apart(() => import('./watching/object-pages.ts'));
+    return new SurveyedPages(this.world);
   }
 
   /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */

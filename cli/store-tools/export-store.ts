@@ -1,15 +1,13 @@
 /** Writes all objects of a store as lines of JSON (docs/store-tools.md). */
-import { TangoError } from '../../actors/tango-error.ts';
+
 import type { StoreShape } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
-import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import type { Fields } from '../../tango-objects/export/class-lines.ts';
-import { classOfObject, isLocks } from '../../tango-objects/export/classes.ts';
-import { firstLine, lastLine } from '../../tango-objects/export/export-marks.ts';
-import { lineOf } from '../../tango-objects/export/json-lines.ts';
+import { exportLines } from '../../tango-objects/export/export-lines.ts';
+import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { withStored } from './stored-log.ts';
 
 /** Characters that are written at once. */
@@ -30,26 +28,19 @@ export function exportStore(
 ): Promise<Exported> {
   return withStored(directory, async (at, tango, { shape }) => {
     const chunks = new Chunks(write);
-    await chunks.add(lineOf(firstLine(sizesFor(shape, tango))));
+    const objects = at.named().filter((object) => !isLocks(object));
     const missing: string[] = [];
-    let objects = 0;
-    for (const object of at.named()) {
-      if (isLocks(object)) continue;
-      try {
-        await exportObject(at, object, chunks);
-        objects++;
-      } catch (error) {
-        if (!(error instanceof TangoError) || error.code !== 'ERR_UNSUPPORTED') throw error;
-        missing.push(`${JSON.stringify(object.name)} (${object.type}): ${error.message}`);
-      }
-    }
-    await chunks.add(lineOf(lastLine(chunks.lines - 1)));
+    const leftOut = ({ name, type }: NamedObject, { message }: Error): void => {
+      missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
+    };
+    const lines = exportLines({ source: at, objects, sizes: sizesFor(shape, tango), leftOut });
+    for await (const line of lines) await chunks.add(line);
     await chunks.end();
     let otherEntries = 0;
     for await (const { streams } of tango.log.entries()) {
       if (streams.some((stream) => stream < DIRECTORY_ID)) otherEntries++;
     }
-    return { objects, missing, otherEntries };
+    return { objects: objects.length - missing.length, missing, otherEntries };
   });
 }
 
@@ -63,17 +54,8 @@ function sizesFor(shape: StoreShape, { handle }: Tango): Fields {
   return { logBytes, entryBytesMax, storageUnits, replicas, backpointers };
 }
 
-async function exportObject(at: Snapshot, object: NamedObject, chunks: Chunks): Promise<void> {
-  const head = { object: object.name, class: object.type };
-  const lines = await classOfObject(object).read(at, object);
-  const before = chunks.lines;
-  for await (const fields of lines) await chunks.add(lineOf({ ...head, ...fields }));
-  if (chunks.lines === before) await chunks.add(lineOf(head));
-}
-
 /** Lines are short: one call for many of them. */
 class Chunks {
-  lines = 0;
   readonly #write: (text: string) => Promise<void>;
   #texts: string[] = [];
   #length = 0;
@@ -83,7 +65,6 @@ class Chunks {
   }
 
   async add(line: string): Promise<void> {
-    this.lines++;
     this.#texts.push(line);
     this.#length += line.length;
     if (this.#length >= CHUNK_LENGTH) await this.end();

@@ -1,7 +1,9 @@
 /** What is in a store, for people and for programs. */
+
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { FORMAT, type StoreShape } from '../../runtime/journal/store-shape.ts';
-import { classOfObject, isKnownClass, isLocks } from '../../tango-objects/export/classes.ts';
+import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
+import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { grouped } from '../text/counted-words.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';

@@ -1,6 +1,7 @@
 /** Reads all that a process would read of a store, plays its objects, and looks at every element. */
 
-import { classOfObject, isKnownClass, isLocks } from '../../tango-objects/export/classes.ts';
+import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
+import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { count } from '../text/counted-words.ts';
 import { withStored } from './stored-log.ts';
 

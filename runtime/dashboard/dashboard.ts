@@ -5,23 +5,34 @@
  *   GET /events    its panels, an event a second
  *   GET /figures   the figures as JSON, an event a second
  *
+ * Every user of the machine can reach the port. So keys, values and errors of jobs are only below /SECRET/,
+ * which has the same three, and
+ *
+ *   GET /SECRET/entries?map=NAME   the entries of a map
+ *
  * A page of any other site may send requests here as well, and may give this address a name of its own. So a
  * request for another host is refused, and no other origin may read an answer.
  */
+import { randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Html } from './html.ts';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { TangoError } from '../../actors/tango-error.ts';
-import { apart, performance } from '../../shared-memory/real-time.ts';
+import { apart, performance, unheldDelay } from '../../shared-memory/real-time.ts';
 import { checkInteger, checkKeys } from '../log/arguments.ts';
 import { inTurns } from '../log/loop-turns.ts';
 import { type FiguresSource, type LogFigures, Viewers } from './log-figures.ts';
-import { PAGE_POLICY, page } from './page.ts';
-import { panels } from './panels.ts';
+import { PAGE_POLICY, page, stillPage } from './page.ts';
+import { type ObjectPanels, panels } from './panels.ts';
 
 /** No other machine can reach it. */
 const ADDRESS = '127.0.0.1';
 const PORT_MAX = 65_535;
 const VIEWERS_MAX = 16;
+const SECRET_BYTES = 16;
+/** How long a page waits for its objects; after that they follow with its events. */
+const LOOK_MS_MAX = 1000;
+const ENTRIES = '/entries?';
 const HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 const HEADERS = {
   'Cache-Control': 'no-store',
@@ -39,8 +50,20 @@ export interface DashboardOptions {
 export interface Dashboard extends AsyncDisposable {
   /** For a browser on this machine, and for `tangolog top`. */
   readonly url: string;
+  /** As `url`, and also shows the entries of maps and single jobs. Has a secret in it: do not log it. */
+  readonly dataUrl: string;
   /** Frees the port, and ends what is being shown. Happens by itself when this thread closes the log. */
   close(): Promise<void>;
+}
+
+/** What is shown of objects, whose classes are not known here. */
+export interface ObjectPages {
+  /** Reads them again. Never rejects. */
+  look(): Promise<void>;
+  /** As of the last look. */
+  panels(showsData: boolean): ObjectPanels;
+  /** Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
+  entries(query: URLSearchParams): Promise<Html>;
 }
 
 /** `left` is raised when the thread leaves the log, and `closed` then makes the error. */
@@ -49,10 +72,12 @@ export async function openDashboard(
   options: DashboardOptions,
   left: AbortSignal,
   closed: () => TangoError,
+  objects?: ObjectPages,
 ): Promise<Dashboard> {
   checkKeys('dashboard', options, ['port']);
   const port = checkInteger('port', options.port ?? 0, 0, PORT_MAX);
-  const server = dashboardServer(new Viewers({ ...source, clock: performance }));
+  const secret = randomBytes(SECRET_BYTES).toString('hex');
+  const server = dashboardServer(new Viewers({ ...source, clock: performance }), objects, secret);
   await listen(server, port);
   let ended: Promise<void> | undefined;
   const close = (): Promise<void> => {
@@ -66,7 +91,9 @@ export async function openDashboard(
   }
   left.addEventListener('abort', close);
   const url = `http://${ADDRESS}:${(server.address() as AddressInfo).port}/`;
-  return { url, close, [Symbol.asyncDispose]: close };
+  const dashboard = { url, dataUrl: `${url}${secret}/`, close, [Symbol.asyncDispose]: close };
+  // A program that logs the whole object does not give the secret away.
+  return Object.defineProperty(dashboard, 'dataUrl', { enumerable: false });
 }
 
 function endOf(server: Server): Promise<void> {
@@ -88,21 +115,49 @@ async function listen(server: Server, port: number): Promise<void> {
   server.unref();
 }
 
-export function dashboardServer(viewers: Viewers): Server {
-  const events = encodedOnce((figures) => JSON.stringify(panels(figures)));
+export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?: string): Server {
+  const allPanels = (figures: LogFigures, showsData: boolean) => ({
+    ...panels(figures),
+    ...objects?.panels(showsData),
+  });
+  const [events, dataEvents] = [false, true].map((showsData) =>
+    encodedOnce((figures) => {
+      // For the next second: the figures of the log do not wait for the objects.
+      void objects?.look();
+      return JSON.stringify(allPanels(figures, showsData));
+    }),
+  );
   const data = encodedOnce((figures) => JSON.stringify(figures));
   const server = createServer((request, response) => {
     const refused = whyRefused(request);
     if (refused !== undefined) return refuse(response, ...refused);
-    if (request.url === '/') return sendPage(viewers, response);
-    if (request.url === '/events') return stream(viewers, response, events);
-    if (request.url === '/figures') return stream(viewers, response, data);
+    const { path, showsData } = routeOf(request.url ?? '', secret);
+    if (path === '/events') return stream(viewers, response, showsData ? dataEvents : events);
+    if (path === '/figures') return stream(viewers, response, data);
+    if (path === '/') {
+      return sendPage(response, async () => {
+        await Promise.race([objects?.look(), unheldDelay(LOOK_MS_MAX, new AbortController().signal)]);
+        return page(allPanels(viewers.now(), showsData));
+      });
+    }
+    if (showsData && objects !== undefined && path.startsWith(ENTRIES)) {
+      const query = new URLSearchParams(path.slice(ENTRIES.length));
+      return sendPage(response, async () => stillPage(await objects.entries(query)));
+    }
     refuse(response, 404, 'there is nothing here but /, /events and /figures');
   });
   server.on('connection', (socket) => socket.unref());
   // A connection that could not be taken, as without a free file: the program must not end for it.
   server.on('error', () => {});
   return server;
+}
+
+function routeOf(url: string, secret: string | undefined): { path: string; showsData: boolean } {
+  const wanted = Buffer.from(`/${secret}/`);
+  const given = Buffer.from(url.slice(0, wanted.length));
+  const isLikeSecret = secret !== undefined && given.length === wanted.length;
+  const showsData = isLikeSecret && timingSafeEqual(given, wanted);
+  return { path: showsData ? url.slice(wanted.length - 1) : url, showsData };
 }
 
 type Refusal = [status: number, why: string];
@@ -118,11 +173,13 @@ function refuse(response: ServerResponse, status: number, why: string): void {
   response.end(`${why}\n`);
 }
 
-function sendPage(viewers: Viewers, response: ServerResponse): void {
+async function sendPage(response: ServerResponse, make: () => Promise<string>): Promise<void> {
   let text: string;
   try {
-    text = page(panels(viewers.now()));
+    text = await make();
   } catch (error) {
+    const isMissing = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
+    if (isMissing) return refuse(response, 404, error.message);
     return refuse(response, 500, `the log cannot be shown: ${(error as Error).message}`);
   }
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/html; charset=utf-8' });

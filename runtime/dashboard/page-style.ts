@@ -78,11 +78,21 @@ th, td {
   text-align: right; padding: .25rem .4rem; border-bottom: 1px solid var(--rule);
   vertical-align: top;
 }
-th:nth-child(2), td:nth-child(2) { text-align: left; }
+.threads tr > :nth-child(2) { text-align: left; }
+.named tr > * { white-space: nowrap; }
+.named tr > :first-child { width: 60%; white-space: normal; }
+.named tr > :first-child, .entries tr > *, h2 { text-align: left; overflow-wrap: anywhere; }
+.named small { display: inline-block; }
+.entries { table-layout: fixed; } .entries th:first-child { width: 38%; }
+.job { padding-left: 1.2rem; font-size: .85rem; } .failed { color: var(--open); }
+a { color: var(--entry); } code { font: .8rem/1.4 ui-monospace, monospace; }
+form { display: flex; gap: .5rem; margin-bottom: .6rem; }
+input, button { font: inherit; font-size: 1rem; padding: .3rem .6rem; }
+input { flex: 0 1 20rem; min-width: 0; }
 ul { list-style: none; margin: 0; padding: 0; } li { display: flex; padding: .15rem 0; }
 li small { flex: 0 0 5rem; line-height: 1.8; }
 @media (max-width: 26rem) {
-  th:last-child, td:last-child { display: none; }
+  .threads tr > :last-child { display: none; }
 }
 @media (min-width: 56rem) {
   main { grid-template-columns: repeat(2, minmax(0, 1fr)); }

@@ -1,8 +1,8 @@
-/** The one page: it needs nothing from elsewhere, and is allowed nothing. */
+/** The pages: they need nothing from elsewhere, and are allowed nothing. */
 import { createHash } from 'node:crypto';
 import { Html, html } from './html.ts';
 import { STYLE } from './page-style.ts';
-import type { PanelId } from './panels.ts';
+import type { ObjectPanels, PanelId } from './panels.ts';
 
 /** Disconnects while the page is hidden. A thread that blocks keeps its connection: only silence tells. */
 const SCRIPT = `
@@ -51,12 +51,17 @@ export const PAGE_POLICY = [
   `style-src ${hashOf(STYLE)}`,
   "connect-src 'self'",
   "base-uri 'none'",
-  "form-action 'none'",
+  "form-action 'self'",
   "frame-ancestors 'none'",
 ].join('; ');
 
-const TITLES: readonly (readonly [id: PanelId, title: string, isWide: boolean])[] = [
+type Panels = Readonly<Record<PanelId, string>> & Partial<ObjectPanels>;
+
+const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
   ['rates', 'By second', true],
+  ['objects', 'Objects', true],
+  ['jobs', 'Jobs', false],
+  ['locks', 'Locks', false],
   ['tape', 'The log', true],
   ['chains', 'Chains', false],
   ['threads', 'Threads', false],
@@ -64,11 +69,26 @@ const TITLES: readonly (readonly [id: PanelId, title: string, isWide: boolean])[
 ];
 
 /** With the panels as they are now, so that there is something to see at once. */
-export function page(panels: Readonly<Record<PanelId, string>>): string {
-  const sections = TITLES.map(
-    ([id, title, isWide]) => html`<section class="${isWide ? 'wide' : ''}"><h2>${title}</h2>
-<div id="${id}">${new Html(panels[id])}</div></section>`,
-  );
+export function page(panels: Panels): string {
+  const sections = TITLES.flatMap(([id, title, isWide]) => {
+    const panel = panels[id];
+    if (panel === undefined) return [];
+    return html`<section class="${isWide ? 'wide' : ''}"><h2>${title}</h2>
+<div id="${id}">${new Html(panel)}</div></section>`;
+  });
+  return documentOf(html`<header><h1>tangolog</h1><span id="state">${new Html(panels.state)}</span>
+<span id="away"></span></header>
+<main>${sections}</main>
+<script>${new Html(SCRIPT)}</script>`);
+}
+
+/** A page that stands still, with a way back. */
+export function stillPage(content: Html): string {
+  return documentOf(html`<header><h1>tangolog</h1><a href="./">all objects</a></header>
+<main><section class="wide">${content}</section></main>`);
+}
+
+function documentOf(body: Html): string {
   return html`<!doctype html>
 <html lang="en">
 <head>
@@ -78,10 +98,7 @@ export function page(panels: Readonly<Record<PanelId, string>>): string {
 <style>${new Html(STYLE)}</style>
 </head>
 <body>
-<header><h1>tangolog</h1><span id="state">${new Html(panels.state)}</span>
-<span id="away"></span></header>
-<main>${sections}</main>
-<script>${new Html(SCRIPT)}</script>
+${body}
 </body>
 </html>
 `.text;

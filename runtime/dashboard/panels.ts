@@ -9,6 +9,9 @@ import { PLACES, type Place, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';
 
+/** These come from tango-objects/, which knows the classes. */
+export type ObjectPanels = Readonly<Record<'objects' | 'locks' | 'jobs', string>>;
+
 export function panels(figures: LogFigures): Record<PanelId, string> {
   return {
     state: statePanel(figures).text,
@@ -101,7 +104,7 @@ function threadsPanel({ threads, moreThreads }: LogFigures): Html {
     moreThreads === 0
       ? ''
       : html`<p class="note"><small>And ${whole(moreThreads)} more.</small></p>`;
-  return html`<table><thead><tr><th>thread</th><th>serves</th><th>appends/s</th>
+  return html`<table class="threads"><thead><tr><th>thread</th><th>serves</th><th>appends/s</th>
 <th>reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 

@@ -23,6 +23,7 @@ export const COUNTS: readonly (readonly [name: ThreadCounter, title: string])[] 
   ['repairs', 'entries repaired'],
   ['fills', 'holes filled'],
   ['disturbedAppends', 'appends disturbed'],
+  ['conflicts', 'conflicts'],
 ];
 
 const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });

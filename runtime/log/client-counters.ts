@@ -24,6 +24,8 @@ export class ClientCounters {
   checkpoints = 0;
   /** Projections this client installed. */
   reconfigurations = 0;
+  /** Attempts of transactions that have lost. */
+  conflicts = 0;
 
   /** An append has ended whose time is taken: each APPENDS_PER_TIMED-th. */
   timed(ms: number): void {

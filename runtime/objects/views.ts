@@ -101,6 +101,7 @@ export class Views {
     this.past = new Past({
       ...hosting,
       hosted: this.hosted,
+      holds: this.holds,
       updateAt: (place) => this.#tryUpdateAt(place),
     });
     this.#checkpointer = new Checkpointer({
@@ -138,6 +139,7 @@ export class Views {
       holds: this.holds,
       precedence,
       link,
+      nameOf: (object) => this.#directory.objectOf(object)?.name ?? '',
       called: (isBlocking) => {
         if (isBlocking) return this.#compactSync();
         this.#plain.mayBePending = true;

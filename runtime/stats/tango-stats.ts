@@ -22,6 +22,9 @@ export interface TangoStats {
   readonly thread: Readonly<Record<ThreadCounter, number>>;
   /** Summed over all threads that ever were; each publishes when it rests, so these may lag behind. */
   readonly all: Readonly<Record<ThreadCounter, number>>;
+  /** Bytes of all states at the last checkpoint, and where ERR_LOG_FULL begins. */
+  readonly memory: { readonly used: number; readonly limit: number };
+  /** The same as `memory`. */
   readonly states: StatesStats;
   /** Of this thread. */
   readonly views: {

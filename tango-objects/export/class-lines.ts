@@ -18,11 +18,16 @@ export interface NewObject {
   end?(): void;
 }
 
+/** Objects as they are at one position. */
+export type ObjectSource = Pick<Snapshot, 'replayed' | 'recorded'>;
+
 export interface ClassLines {
+  /** Of the views that are read; missing: the class is not known here. */
+  readonly type?: ObjectType<unknown>;
   /** How many elements it has, and the bytes of its state in a checkpoint; undefined: that is unknown. */
   look(at: Snapshot, object: NamedObject): Promise<Record<'count' | 'bytes', number | undefined>>;
   /** Without any lines, the object is empty. */
-  read(at: Snapshot, object: NamedObject): Promise<LineSource>;
+  read(at: ObjectSource, object: NamedObject): Promise<LineSource>;
   begin(tango: Tango, name: string): Promise<NewObject>;
 }
 
@@ -42,6 +47,7 @@ export interface ViewLines<O> {
 /** The lines of a class that is known here. */
 export function linesOf<O>(how: ViewLines<O>): ClassLines {
   return {
+    type: how.type,
     async read(at, { name }) {
       const { object, player } = await at.replayed(how.type, name);
       const failure = player.failure();

@@ -1,9 +1,7 @@
 /** Every class that comes with tangolog and keeps something, by the name that the log has for it. */
 import { nearestWord, show } from '../../runtime/log/arguments.ts';
-import { keeperName } from '../../runtime/objects/base/object-type.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
-import { LockTable } from '../lock-table.ts';
 import { TangoNamespace } from '../namespace/tango-namespace.ts';
 import { TangoLedgers } from '../tango-ledgers.ts';
 import { type ClassLines, type Fields, LineError } from './class-lines.ts';
@@ -36,9 +34,4 @@ export function classOfLine(name: string, fields: Fields): ClassLines {
   const near = nearestWord(name, Object.keys(CLASSES));
   const hint = near === undefined ? '' : `: did you mean ${near}?`;
   throw new LineError(`there is no class ${show(name)}${hint}`);
-}
-
-/** Locks are held by threads, which have ended. */
-export function isLocks({ name }: NamedObject): boolean {
-  return name === keeperName(LockTable);
 }

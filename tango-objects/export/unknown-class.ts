@@ -2,11 +2,14 @@
  * Lines of objects whose class only the application has: their state as a checkpoint has it, in pieces, as
  * base64. The changes in it are played when the application opens the object.
  */
+
 import { TangoError } from '../../actors/tango-error.ts';
+import { show } from '../../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { RecordedHistory, restoreState } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
+import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import {
   type ClassLines,
@@ -49,15 +52,19 @@ export function unknownClass(typeName: string): ClassLines {
     async look(at, { name }) {
       return { count: undefined, bytes: (await at.recorded(name)).length };
     },
-    async read(at, { name, refers }) {
-      if (refers) {
-        const text = 'its class keeps places in the log, which another log does not have';
-        throw new TangoError('ERR_UNSUPPORTED', text, { object: name });
-      }
-      return piecesOf(await at.recorded(name));
+    async read(at, object) {
+      checkPlaces(object);
+      return piecesOf(await at.recorded(object.name));
     },
     begin: (tango, name) => begin(tango, typeName, name),
   };
+}
+
+/** Throws ERR_UNSUPPORTED if the state of the object means nothing without its log. */
+export function checkPlaces({ name, refers }: NamedObject): void {
+  if (!refers) return;
+  const text = 'its class keeps places in the log, which another log does not have';
+  throw new TangoError('ERR_UNSUPPORTED', `${text}: object=${show(name)}`, { object: name });
 }
 
 function* piecesOf(state: Uint8Array): Iterable<Fields> {

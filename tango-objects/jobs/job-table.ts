@@ -82,6 +82,10 @@ export class JobTable<T> {
     return this.#failed.size;
   }
 
+  get(key: string): JobEntry<T> | undefined {
+    return this.#jobs.get(key);
+  }
+
   has(key: string): boolean {
     return this.#jobs.has(key);
   }
@@ -209,12 +213,15 @@ export class JobTable<T> {
     return true;
   }
 
-  /** The thread has ended; `keys`: some of its jobs. */
-  end(worker: SessionId, now: number, keys: readonly string[]): void {
+  /** The thread has ended; `keys`: some of its jobs. Returns those that it still had. */
+  end(worker: SessionId, now: number, keys: readonly string[]): JobEntry<T>[] {
+    const lost: JobEntry<T>[] = [];
     for (const key of keys) {
       const job = this.#jobs.get(key);
-      if (job?.worker === worker) this.#retry(job, now, THREAD_ENDED);
+      if (job?.worker === worker) lost.push(job);
     }
+    for (const job of lost) this.#retry(job, now, THREAD_ENDED);
+    return lost;
   }
 
   /** The counters, then each job: restore() takes them in this order. */

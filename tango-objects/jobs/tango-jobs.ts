@@ -1,4 +1,5 @@
 /** Work that threads do later: added with the data it is about, done once, tried again if it fails. */
+
 import { TangoError } from '../../actors/tango-error.ts';
 import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import {
@@ -18,6 +19,7 @@ import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/ses
 import { shown } from '../kept-value.ts';
 import { Job } from './job.ts';
 import type { JobEntry } from './job-entry.ts';
+import { tellFailure, textOf } from './job-failure.ts';
 import {
   ADD,
   DELETE,
@@ -32,7 +34,7 @@ import {
   TAKE,
 } from './job-operation.ts';
 import { checkJob, checkKey, checkMs, type JobOptions } from './job-options.ts';
-import { JobTable, type SavedJob } from './job-table.ts';
+import { JobTable, type SavedJob, THREAD_ENDED } from './job-table.ts';
 import { JobWorkers } from './job-workers.ts';
 
 /** What a change that takes jobs depends on. */
@@ -42,7 +44,6 @@ const keyOf = (key: string): string => `job ${key}`;
 /** How many jobs of a dead thread are given to others in one change. */
 const LOST_AT_ONCE = 256;
 const WORKERS_MAX = 10_000;
-const ERROR_LENGTH_MAX = 1000;
 /** What a timer can wait for. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const STATES = ['waiting', 'running', 'failed'] as const;
@@ -112,7 +113,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
       take: () => this.#take(),
       finish: ({ run }) => this.#end(run, [FINISH, ...run, Date.now()]),
-      fail: ({ run }, error) => this.#end(run, [FAIL, ...run, Date.now(), textOf(error)]),
+      fail: ({ run }, error) => this.#fail(run, error),
       giveBack: ({ run }) => this.#end(run, [GIVE_BACK, ...run]),
       ended: (job) => {
         if (this.#runs.get(job.key) === job) this.#runs.delete(job.key);
@@ -211,7 +212,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     for (;;) {
       const keys = this.#table.keysOf(worker, LOST_AT_ONCE);
       if (keys.length === 0) return;
-      await this.change([END_WORKER, worker, Date.now(), keys], keys.map(keyOf), ANY_TERM);
+      const end = [END_WORKER, worker, Date.now(), keys] as const;
+      const lost = await this.change<JobEntry<T>[]>(end, keys.map(keyOf), ANY_TERM);
+      for (const job of lost) tellFailure(this.name, job, new Error(THREAD_ENDED));
     }
   }
 
@@ -252,7 +255,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     }
   }
 
-  protected apply(operation: Operation<T>): JobEntry<T> | boolean | undefined {
+  protected apply(operation: Operation<T>): JobEntry<T> | JobEntry<T>[] | boolean | undefined {
     const table = this.#table;
     switch (operation[0]) {
       case ADD: {
@@ -270,8 +273,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         return table.delete(operation[1]);
       case END_WORKER:
         for (const key of operation[3]) this.#look(key);
-        table.end(operation[1], operation[2], operation[3]);
-        return undefined;
+        return table.end(operation[1], operation[2], operation[3]);
       case PAUSE:
         table.pause(operation[1], operation[2]);
         return undefined;
@@ -393,6 +395,12 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     }
   }
 
+  async #fail(run: Run, error: unknown): Promise<void> {
+    const job = this.#table.get(run[0]);
+    const wasRunning = await this.#end(run, [FAIL, ...run, Date.now(), textOf(error)]);
+    if (wasRunning && job !== undefined) tellFailure(this.name, job, error);
+  }
+
   #end(run: Run, operation: Operation<T>): Promise<boolean> {
     return this.change(operation, [keyOf(run[0])], ANY_TERM);
   }
@@ -416,13 +424,3 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 }
 
 type EndKind = typeof FINISH | typeof FAIL | typeof GIVE_BACK;
-
-/** An error of the application's: its parts may be anything, and may throw themselves. */
-function textOf(error: unknown): string {
-  try {
-    const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-    return text.slice(0, ERROR_LENGTH_MAX);
-  } catch {
-    return 'an error without a text';
-  }
-}

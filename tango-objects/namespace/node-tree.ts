@@ -60,6 +60,10 @@ export class NodeTree {
     this.#nodes.map.set(ROOT, newNode(ROOT, undefined, PERSISTENT, 0, 0));
   }
 
+  get size(): number {
+    return this.#nodes.map.size;
+  }
+
   get(path: string): TreeNode | undefined {
     return this.#nodes.map.get(path);
   }

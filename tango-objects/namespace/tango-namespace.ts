@@ -228,6 +228,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return once.catch((error) => inTurns(Promise.reject(error)));
   }
 
+  /** @internal How many nodes there are, with the root. */
+  get nodeCount(): number {
+    this.ready();
+    return this.#tree.size;
+  }
+
   /** @internal */
   *sessions(): Iterable<SessionId> {
     yield* this.#tree.owners();

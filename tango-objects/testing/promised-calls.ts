@@ -54,6 +54,8 @@ function tangoCalls(tango: Tango, position: number): Calls {
     counter: () => tango.counter('counter'),
     dashboard: () => tango.dashboard({ port: -1 }),
     drop: () => tango.drop('nothing'),
+    export: nextOf(() => tango.export({ objects: [] })),
+    objects: () => tango.objects(),
     flush: () => tango.flush(),
     forget: () => tango.forget(0),
     jobs: () => tango.jobs('jobs'),

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
-import { isLocks } from '../../../tango-objects/export/classes.ts';
 import { TangoMap } from '../../../tango-objects/tango-map.ts';
+import { isLocks } from '../../../tango-objects/watching/object-info.ts';
 import { withStored } from '../../store-tools/stored-log.ts';
 import { OBJECTS } from './bank.ts';
 

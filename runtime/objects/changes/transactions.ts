@@ -3,6 +3,7 @@
  * has one snapshot. After a conflict the body runs again: in a turn of this thread, and with precedence over
  * the others if that does not help.
  */
+
 import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
@@ -19,12 +20,14 @@ import {
   type KeptResults,
   type LogClient,
   type OpenGate,
+  publish,
   Settled,
   type StreamId,
 } from '../records/log.ts';
 import { lowestReference } from '../records/log-reference.ts';
-import { type Commit, streamOf } from '../records/record.ts';
 import { ANY_TERM } from '../sessions/own-session.ts';
+import { type Commit, type ObjectId, streamOf } from '../records/record.ts';
+import { decodeKey } from '../values/object-key.ts';
 import type { CallLine } from './call-line.ts';
 import type { Outbox } from './outbox.ts';
 import type { PlainChange } from './plain-changes.ts';
@@ -47,6 +50,7 @@ export interface TransactionWorld {
   readonly holds: Holds;
   readonly precedence: Precedence;
   readonly link: ViewsLink;
+  nameOf(object: ObjectId): string;
   /** Called after each call: the log may need a checkpoint. */
   called(isBlocking: boolean): void;
 }
@@ -261,10 +265,23 @@ export class Transactions {
           holds.release(snapshot);
         }
         precedence.hasLost(conflicts + 1, contested(record));
+        this.#tellConflict(record, conflicts + 1);
       }
     } finally {
       precedence.end();
     }
+  }
+
+  #tellConflict({ reads }: Commit, attempt: number): void {
+    const { client, nameOf } = this.#world;
+    client.counters.conflicts++;
+    publish('conflict', () => ({
+      attempt,
+      reads: reads.map(({ object, key }) => ({
+        object: nameOf(object),
+        key: key === undefined ? undefined : decodeKey(key),
+      })),
+    }));
   }
 
   /** One attempt, as soon as this thread has caught up and no other one goes first. */

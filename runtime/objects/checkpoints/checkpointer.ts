@@ -23,7 +23,14 @@ import { lowestIn } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
 import { isLogFull } from '../records/change-errors.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
-import { type Position, type Procedure, pause, Turns, trimPrefix } from '../records/log.ts';
+import {
+  type Position,
+  type Procedure,
+  pause,
+  publish,
+  Turns,
+  trimPrefix,
+} from '../records/log.ts';
 import {
   type BatchRecord,
   isOfCheckpoint,
@@ -310,6 +317,7 @@ export class Checkpointer {
   }
 
   *#write(isForTrim = false): Procedure<Position> {
+    const beganMs = this.#world.client.context.now();
     const covered = yield* this.#collect();
     if (isForTrim) this.#checkWorth();
     const { client, playback, lowestHold } = this.#world;
@@ -338,6 +346,8 @@ export class Checkpointer {
     const position = yield* this.#appender.record(record, [CHECKPOINTS_ID]);
     yield* playback.playTo(position + 1);
     client.counters.checkpoints++;
+    const ms = client.context.now() - beganMs;
+    publish('checkpoint', () => ({ position: covered, bytes: this.#stateBytes, ms }));
     return covered;
   }
 

@@ -1,4 +1,5 @@
 /** The past of the log: how objects have changed, and objects as they were (protocol.md#history). */
+
 import { apart } from '../../../shared-memory/real-time.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
@@ -13,6 +14,7 @@ import {
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
+import type { Holds } from '../playback/holds.ts';
 import { Playback } from '../playback/playback.ts';
 import { checkPosition, type Position, takeTurns, unwritten } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
@@ -20,30 +22,31 @@ import type { Update } from '../records/record.ts';
 import { type Change, type ChangesOptions, type FeedWorld, readChanges } from './change-feed.ts';
 
 export interface PastWorld extends FeedWorld {
+  readonly holds: Holds;
   /** The change at a place in the log; undefined: it is trimmed. */
   readonly updateAt: (at: LogReference) => Update | undefined;
 }
 
 export class Past {
-  readonly #world: PastWorld;
+  readonly world: PastWorld;
 
   constructor(world: PastWorld) {
-    this.#world = world;
+    this.world = world;
   }
 
   /** See Tango.at. */
   async at(position: Position): Promise<Snapshot> {
-    const { client, gate } = this.#world;
+    const { client, gate } = this.world;
     gate.check();
     checkPosition(position);
     if (position > client.tail()) throw unwritten(position);
-    return Snapshot.at(this.#world, position);
+    return Snapshot.at(this.world, position);
   }
 
   /** See Tango.changes. */
   changes(options: ChangesOptions): AsyncIterable<Change> {
-    this.#world.gate.check();
-    return readChanges(this.#world, options);
+    this.world.gate.check();
+    return readChanges(this.world, options);
   }
 }
 
@@ -118,19 +121,7 @@ export class Snapshot implements ObjectsAt {
   /** @internal The state of an object whose class is not known here, as a checkpoint would have it. */
   async recorded(name: string): Promise<Uint8Array> {
     const entry = this.#directory.find(name);
-    const history = new RecordedHistory(entry?.refers);
-    let before: Uint8Array | undefined;
-    const player: Player = {
-      apply: (update, at) => {
-        before = undefined;
-        history.apply(update, at);
-      },
-      state: () => before ?? history.state(),
-      restore: (state) => {
-        before = state;
-        history.restore(state);
-      },
-    };
+    const player = recordingPlayer(entry?.refers);
     if (entry !== undefined) await this.#play(entry, player);
     return player.state();
   }
@@ -157,4 +148,21 @@ export class Snapshot implements ObjectsAt {
     await run(past.begin(this.position, since));
     await run(past.playTo(this.position));
   }
+}
+
+/** For an object whose class is not known here: its state is what a checkpoint would have. */
+export function recordingPlayer(refers: boolean | undefined): Player {
+  const history = new RecordedHistory(refers);
+  let before: Uint8Array | undefined;
+  return {
+    apply: (update, at) => {
+      before = undefined;
+      history.apply(update, at);
+    },
+    state: () => before ?? history.state(),
+    restore: (state) => {
+      before = state;
+      history.restore(state);
+    },
+  };
 }

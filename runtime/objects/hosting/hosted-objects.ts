@@ -161,7 +161,7 @@ export class HostedObjects {
     if (entry === undefined) {
       // BEFORE the name is taken for good: no name may be taken by a class that cannot be instantiated.
       detachedObject(type, DIRECTORY_ID, name, options);
-      this.#world.checkObjects(directory.entries.size + 1);
+      this.#world.gate.runSync(() => this.#world.checkObjects(directory.entries.size + 1));
       entry = await directory.create(name, typeName, keepsReferences(type));
     }
     checkType(name, typeName, entry.type);

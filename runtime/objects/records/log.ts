@@ -13,6 +13,7 @@ export { trimPrefix } from '../../log/chain.ts';
 export { isRefusedByDisk } from '../../log/disk-error.ts';
 export { checkDurability, type Durability, durabilityIn } from '../../log/durability.ts';
 export { beginWait } from '../../log/endless-waits.ts';
+export { publish } from '../../log/events.ts';
 export { Feed, type FeedSource, type Reach } from '../../log/feed.ts';
 export { type KeptResults, untilRefused } from '../../log/kept.ts';
 export { Line } from '../../log/line.ts';

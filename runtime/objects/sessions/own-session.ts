@@ -9,11 +9,13 @@
  *
  * Nothing is refused if the thread lost only what it did not know it had, such as a place in a waiting line.
  */
+
 import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { ProcessTable } from '../../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';
+import { publish } from '../records/log.ts';
 
 /** Names a session of one thread, which may have had others before. */
 export type SessionId = number;
@@ -147,6 +149,7 @@ export class OwnSession {
 
   #lose(): void {
     this.#number++;
+    if (!this.#hasLeft) publish('session-expired', () => ({ writer: this.incarnation }));
     if (this.#held > 0) this.losses++;
     this.#unheard += this.#held;
     this.#held = 0;

@@ -1,0 +1,146 @@
+/**
+ * Read-only views of several objects, all at one position, that follow the log when they are asked to. The
+ * objects are not opened by that: the application may still open them with options of its own.
+ */
+import { detachedObject } from '../base/detached-binding.ts';
+import type { NewObject, ObjectType } from '../base/object-type.ts';
+import type { Player } from '../base/player.ts';
+import type { DirectoryEntry, NamedObject } from '../hosting/directory.ts';
+import { Playback } from '../playback/playback.ts';
+import { isTrimmedError } from '../records/entry-loader.ts';
+import { type Position, type Procedure, Turns } from '../records/log.ts';
+import { type LogReference, ReferenceReader } from '../records/log-reference.ts';
+import type { ObjectId, Update } from '../records/record.ts';
+import { type PastWorld, recordingPlayer } from './history.ts';
+
+/** A hold may keep writers waiting for room, so there is none until trims have spoilt this many attempts. */
+const UNHELD_ATTEMPTS = 2;
+const ATTEMPTS_MAX = 8;
+/** Objects, or values, between two looks at the clock. */
+const COPIED_AT_ONCE = 16;
+
+export type ListedObject = NamedObject & DirectoryEntry;
+
+export interface CopiesOptions {
+  /** The class of an object's view; undefined: its changes are only recorded. */
+  typeOf(object: ListedObject): ObjectType<unknown> | undefined;
+  /** Whether what views keep in the log is copied as well, so that no trim takes it. */
+  readonly hasValues?: boolean;
+}
+
+/** All objects, in the order of their creation, as far as this thread has played. */
+export function listObjects({ directory }: PastWorld): ListedObject[] {
+  return Array.from(directory().entries, ([name, entry]) => ({ name, ...entry }));
+}
+
+export class Copies {
+  readonly #world: PastWorld;
+  readonly #options: CopiesOptions;
+  readonly #views = new Map<ObjectId, NewObject<unknown>>();
+  readonly #values = new Map<string, Update>();
+  #playback: Playback;
+
+  constructor(world: PastWorld, options: CopiesOptions) {
+    this.#world = world;
+    this.#options = options;
+    this.#playback = new Playback(world.client);
+  }
+
+  view(object: ObjectId): NewObject<unknown> | undefined {
+    return this.#views.get(object);
+  }
+
+  player(object: ObjectId): Player | undefined {
+    return this.#playback.players.get(object);
+  }
+
+  /**
+   * Brings the objects that `choose` returns to the tail, and forgets all others. Resolves to them. One call
+   * at a time. Rejects with ERR_TRIMMED, ERR_CLOSED.
+   */
+  follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
+    this.#world.gate.check();
+    // One procedure, which also goes on while this thread blocks in a call that waits for the hold to end.
+    return this.#world.run(this.#follow(choose));
+  }
+
+  forget(object: ObjectId): void {
+    this.#playback.unhost(object);
+    this.#views.delete(object);
+  }
+
+  *#follow(choose: (all: ListedObject[]) => ListedObject[]): Procedure<ListedObject[]> {
+    const { client, playback, holds } = this.#world;
+    for (let attempt = 1; ; attempt++) {
+      yield* playback.catchUp();
+      const held = attempt > UNHELD_ATTEMPTS ? client.memory.sequencer.trimMark() : undefined;
+      if (held !== undefined) holds.hold(held);
+      try {
+        const chosen = choose(listObjects(this.#world));
+        yield* this.#playTo(playback.position, chosen);
+        if (this.#options.hasValues) yield* this.#copyValues();
+        return chosen;
+      } catch (error) {
+        this.#playback = new Playback(client);
+        this.#views.clear();
+        this.#values.clear();
+        if (!isTrimmedError(error) || attempt === ATTEMPTS_MAX) throw error;
+      } finally {
+        if (held !== undefined) holds.release(held);
+      }
+    }
+  }
+
+  *#playTo(position: Position, chosen: readonly ListedObject[]): Procedure<void> {
+    const { client } = this.#world;
+    const known = this.#playback;
+    const wanted = new Set(chosen.map(({ id }) => id));
+    for (const id of known.players.keys()) if (!wanted.has(id)) this.forget(id);
+    if (known.players.size > 0) {
+      if (known.isFarFrom(position)) yield* known.begin(position, known.position);
+      yield* known.playTo(position);
+    }
+    const missing = chosen.filter(({ id }) => !known.players.has(id));
+    if (missing.length === 0) return;
+    const next = new Playback(client);
+    const turns = new Turns(client.context, COPIED_AT_ONCE);
+    let since = position;
+    for (const object of missing) {
+      next.host(object.id, this.#newPlayer(object));
+      since = Math.min(since, object.since);
+      if (turns.isOver()) yield* turns.next();
+    }
+    yield* next.begin(position, since);
+    yield* next.playTo(position);
+    for (const [id, player] of known.players) next.host(id, player);
+    this.#playback = next;
+  }
+
+  #newPlayer(object: ListedObject): Player {
+    const type = this.#options.typeOf(object);
+    if (type === undefined) return recordingPlayer(object.refers);
+    const updateAt = (at: LogReference) =>
+      this.#values.get(placeOf(at)) ?? this.#world.updateAt(at);
+    const view = detachedObject(type, object.id, object.name, undefined, updateAt);
+    this.#views.set(object.id, view);
+    return view.player;
+  }
+
+  *#copyValues(): Procedure<void> {
+    const reader = new ReferenceReader(this.#playback.loader);
+    const turns = new Turns(this.#world.client.context, COPIED_AT_ONCE);
+    for (const { player } of this.#views.values()) {
+      for (const at of player.references?.() ?? []) {
+        const update = yield* reader.read(at);
+        // The reader uses its bytes again.
+        const bytes = new Uint8Array(update.bytes.subarray(update.start, update.end));
+        this.#values.set(placeOf(at), { ...update, bytes, start: 0, end: bytes.length });
+        if (turns.isOver()) yield* turns.next();
+      }
+    }
+  }
+}
+
+function placeOf({ position, index, update }: LogReference): string {
+  return `${position}:${index}:${update}`;
+}

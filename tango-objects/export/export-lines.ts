@@ -1,0 +1,41 @@
+/** All lines of an export, for `tangolog export` and `tango.export()` (docs/store-tools.md). */
+import { TangoError } from '../../actors/tango-error.ts';
+import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import type { Fields, ObjectSource } from './class-lines.ts';
+import { classOfObject } from './classes.ts';
+import { firstLine, lastLine } from './export-marks.ts';
+import { lineOf } from './json-lines.ts';
+
+export interface ExportPlan {
+  readonly source: ObjectSource;
+  readonly objects: readonly NamedObject[];
+  /** For the first line. */
+  readonly sizes: Fields;
+  /** Called for an object that cannot be exported, which is left out. Without it, the export fails. */
+  readonly leftOut?: (object: NamedObject, why: TangoError) => void;
+}
+
+/** Each ends with a line break. */
+export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
+  yield lineOf(firstLine(plan.sizes));
+  let count = 0;
+  for (const object of plan.objects) {
+    const lines = await classOfObject(object)
+      .read(plan.source, object)
+      .catch((error: unknown) => {
+        const isUnsupported = error instanceof TangoError && error.code === 'ERR_UNSUPPORTED';
+        if (!isUnsupported || plan.leftOut === undefined) throw error;
+        plan.leftOut(object, error);
+      });
+    if (lines === undefined) continue;
+    const head = { object: object.name, class: object.type };
+    let elements = 0;
+    for await (const fields of lines) {
+      elements++;
+      yield lineOf({ ...head, ...fields });
+    }
+    if (elements === 0) yield lineOf(head);
+    count += Math.max(1, elements);
+  }
+  yield lineOf(lastLine(count));
+}

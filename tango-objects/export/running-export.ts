@@ -1,0 +1,56 @@
+/**
+ * `tango.export()`. The objects are copied BEFORE the first line: after that the export needs nothing of the
+ * log, so a reader that is slow, or never comes back, keeps no writer waiting.
+ */
+import { nextTurn } from '../../runtime/log/abort.ts';
+import { invalid } from '../../runtime/log/arguments.ts';
+import { isTurnOver } from '../../runtime/log/loop-turns.ts';
+import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
+import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import { isLocks } from '../watching/object-info.ts';
+import type { ObjectSource } from './class-lines.ts';
+import { classOfObject, isKnownClass } from './classes.ts';
+import { exportLines } from './export-lines.ts';
+import { checkPlaces } from './unknown-class.ts';
+
+/** `names`: undefined for all objects. */
+export async function* runningExport(
+  world: PastWorld,
+  names: ReadonlySet<string> | undefined,
+): AsyncGenerator<string> {
+  await world.sync();
+  const copies = new Copies(world, { typeOf: (one) => classOfObject(one).type, hasValues: true });
+  const objects = await copies.follow((all) => chosen(all, names));
+  const { logBytes, entryBytesMax, storageUnits, replicas, backpointers } =
+    world.client.memory.sizes;
+  const sizes = { logBytes, entryBytesMax, storageUnits, replicas, backpointers };
+  for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
+    yield line;
+    if (isTurnOver()) await nextTurn();
+  }
+}
+
+function chosen(all: ListedObject[], names: ReadonlySet<string> | undefined): ListedObject[] {
+  const objects = all.filter((one) => !isLocks(one) && (names?.has(one.name) ?? true));
+  const found = new Set(objects.map(({ name }) => name));
+  for (const name of names ?? []) {
+    if (!found.has(name)) throw invalid('objects', name, 'names of objects that exist');
+  }
+  for (const object of objects) if (!isKnownClass(object.type)) checkPlaces(object);
+  return objects;
+}
+
+/** Gives each view once, so that its memory is free as soon as its lines are written. */
+function sourceOf(copies: Copies, objects: readonly ListedObject[]): ObjectSource {
+  const ids = new Map(objects.map(({ name, id }) => [name, id]));
+  return {
+    async replayed<O>(_type: ObjectType<O>, name: string) {
+      const id = ids.get(name)!;
+      const view = copies.view(id) as NewObject<O>;
+      copies.forget(id);
+      return view;
+    },
+    recorded: async (name) => copies.player(ids.get(name)!)!.state(),
+  };
+}

@@ -1,0 +1,58 @@
+/** The objects' part of a dashboard: looked at once for all viewers, and forgotten when they have gone. */
+import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
+import type { Html } from '../../runtime/dashboard/html.ts';
+import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import { clearTimeout, setTimeout, type Timer } from '../../shared-memory/real-time.ts';
+import { entriesPage } from './entries-page.ts';
+import { emptyPanels, objectPanels } from './object-panels.ts';
+import { ObjectSurvey, type Survey } from './object-survey.ts';
+
+/** Copies of objects are freed once no viewer has asked for this long. */
+const KEPT_MS = 5000;
+const NOT_YET = 'The objects are being read.';
+
+export class SurveyedPages implements ObjectPages {
+  readonly #world: PastWorld;
+  #survey: ObjectSurvey | undefined;
+  /** A text says why there is none. */
+  #latest: Survey | string = NOT_YET;
+  #looking: Promise<void> | undefined;
+  #forgetting: Timer | undefined;
+  /** Pages of entries are made one after the other: each may take a copy of its map. */
+  #lastPage: Promise<unknown> = Promise.resolve();
+
+  constructor(world: PastWorld) {
+    this.#world = world;
+  }
+
+  look(): Promise<void> {
+    this.#looking ??= this.#look();
+    return this.#looking;
+  }
+
+  panels(showsData: boolean): ObjectPanels {
+    if (typeof this.#latest === 'string') return emptyPanels(this.#latest);
+    return objectPanels(this.#latest, this.#world.client.memory, showsData);
+  }
+
+  entries(query: URLSearchParams): Promise<Html> {
+    const page = this.#lastPage.then(() => entriesPage(this.#world, query));
+    this.#lastPage = page.catch(() => {});
+    return page;
+  }
+
+  async #look(): Promise<void> {
+    clearTimeout(this.#forgetting);
+    this.#survey ??= new ObjectSurvey(this.#world);
+    // Only the code: every viewer sees it, and a message may have data in it.
+    const failed = ({ code, name }: NodeJS.ErrnoException): string =>
+      `The objects cannot be read: ${code ?? name}`;
+    this.#latest = await this.#survey.look().catch(failed);
+    this.#looking = undefined;
+    this.#forgetting = setTimeout(() => {
+      this.#survey = undefined;
+      this.#latest = NOT_YET;
+    }, KEPT_MS).unref();
+  }
+}

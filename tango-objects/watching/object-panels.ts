@@ -1,0 +1,109 @@
+/** The panels of objects, locks and jobs. Keys, values and errors are in them only if `showsData`. */
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { type Html, html } from '../../runtime/dashboard/html.ts';
+import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
+import { ago, short, shortBytes, whole } from '../../runtime/dashboard/shown-figures.ts';
+import { statesMax } from '../../runtime/objects/checkpoints/states-warning.ts';
+import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
+import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import type { JobInfo } from '../jobs/tango-jobs.ts';
+import { entriesLink } from './entries-page.ts';
+import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
+import { shownText, shownTime, shownValue } from './shown-text.ts';
+
+const HOLDERS_MAX = 8;
+/** A job that has been due for longer stands out. */
+const LATE_MS = 1000;
+
+export function objectPanels(survey: Survey, memory: LogMemory, showsData: boolean): ObjectPanels {
+  return {
+    objects: objectsPanel(survey, memory, showsData).text,
+    locks: locksPanel(survey, memory).text,
+    jobs: jobsPanel(survey, showsData).text,
+  };
+}
+
+/** Panels that only say why they have nothing. */
+export function emptyPanels(why: string): ObjectPanels {
+  const { text } = note(why);
+  return { objects: text, locks: text, jobs: text };
+}
+
+function objectsPanel({ objects }: Survey, memory: LogMemory, showsData: boolean): Html {
+  if (objects.rows.length === 0) return note('There are no objects yet.');
+  const rows = objects.rows.map(({ name, type, elements, bytes, changes }) => {
+    const title =
+      showsData && MAP_CLASSES.includes(type)
+        ? html`<a href="${entriesLink({ map: name })}">${shownText(name)}</a>`
+        : shownText(name);
+    return html`<tr><td><bdi>${title}</bdi> <small>${shownText(type)}</small></td>
+<td>${elements === undefined ? '–' : whole(elements)}</td>
+<td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : short(changes)}</td></tr>`;
+  });
+  const used = memory.views.states();
+  const room = `${shortBytes(used)} of ${shortBytes(statesMax(memory))}`;
+  const notes = [
+    used === 0 ? 'Bytes are known from the first checkpoint on.' : `${room} at the last checkpoint.`,
+    objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
+    showsData ? '' : 'Entries of maps and single jobs are shown at the dataUrl of this dashboard.',
+  ];
+  return html`<table class="named"><thead><tr><th>object</th><th>elements</th><th>bytes</th>
+<th>changes/s</th></tr></thead><tbody>${rows}</tbody></table>${note(notes.join(' '))}`;
+}
+
+function locksPanel({ locks }: Survey, memory: LogMemory): Html {
+  if (locks.rows.length === 0) return note('No lock is held.');
+  const rows = locks.rows.map(({ name, holders, waiting }) => {
+    const some = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
+      return html`<div>${threadOf(memory, writer)} <small>token ${token}</small></div>`;
+    });
+    const others = holders.length - some.length;
+    return html`<tr><td><bdi>${shownText(name)}</bdi></td>
+<td>${some}${others === 0 ? '' : `and ${whole(others)} more`}</td><td>${whole(waiting)}</td></tr>`;
+  });
+  return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>
+</thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('Further locks are held.') : ''}`;
+}
+
+/** By the number that it has in the panel of threads. */
+function threadOf({ threads, processes }: LogMemory, writer: number): string {
+  if (processes !== undefined && !isSameProcess(writer, threads.numbered())) {
+    return `process ${processOf(writer)}`;
+  }
+  for (let thread = 0; thread < threads.count; thread++) {
+    const lives = threads.state(thread) === ThreadState.ALIVE;
+    if (lives && threads.incarnation(thread) === writer) return `thread ${thread}`;
+  }
+  return 'an ended thread';
+}
+
+function jobsPanel({ jobs }: Survey, showsData: boolean): Html {
+  if (jobs.rows.length === 0) return note('There are no jobs.');
+  const rows = jobs.rows.map((row) => html`${countsRow(row)}${showsData ? jobRows(row) : ''}`);
+  const more = jobs.hasMore ? note('Further objects have jobs.') : '';
+  return html`<table class="named"><thead><tr><th>object</th><th>waiting</th><th>running</th>
+<th>failed</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
+}
+
+function countsRow({ name, waiting, running, failed, lateMs }: JobsRow): Html {
+  const late =
+    lateMs < LATE_MS ? '' : html` <small class="busy">first due ${ago(lateMs / 1000)}</small>`;
+  return html`<tr><td><bdi>${shownText(name)}</bdi>${late}</td><td>${whole(waiting)}</td>
+<td>${whole(running)}</td><td class="${failed > 0 ? 'failed' : ''}">${whole(failed)}</td></tr>`;
+}
+
+function jobRows({ some }: JobsRow): Html[] {
+  return Object.entries(some).flatMap(([state, jobs]) => jobs.map((job) => jobRow(state, job)));
+}
+
+function jobRow(state: string, { key, data, attempt, dueAt, error }: JobInfo<unknown>): Html {
+  const what = state === 'waiting' ? `due ${shownTime(dueAt)}` : state;
+  const why = error === undefined ? '' : html`<div class="failed">${shownText(error)}</div>`;
+  return html`<tr><td class="job" colspan="4"><bdi>${shownText(key)}</bdi>
+<small>${what}${attempt === 0 ? '' : `, attempt ${attempt}`}</small>
+<div><code>${shownText(shownValue(data))}</code></div>${why}</td></tr>`;
+}
+
+function note(text: string): Html {
+  return html`<p class="note"><small>${text}</small></p>`;
+}
