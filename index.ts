@@ -16,6 +16,7 @@ export type { Dashboard, DashboardOptions } from './runtime/dashboard/dashboard.
 export type { EntriesOptions } from './runtime/entries.ts';
 export type { LinkKind } from './runtime/log/client-options.ts';
 export type { Durability, ObjectOptions } from './runtime/log/durability.ts';
+export type { TangoEvents } from './runtime/log/events.ts';
 export type {
   DataEntry,
   JunkEntry,
@@ -117,4 +118,3 @@ export { TangoRegister } from './tango-objects/tango-register.ts';
 export { TangoSet } from './tango-objects/tango-set.ts';
 export { TangoSortedMap } from './tango-objects/tango-sorted-map.ts';
 export type { ObjectInfo } from './tango-objects/watching/object-info.ts';
-export type { TangoEvents } from './runtime/log/events.ts';

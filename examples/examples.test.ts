@@ -22,6 +22,12 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   'job-queue': [/^killing a worker/m, /^300 of 300 jobs done once each, 0 left$/m],
   'leader-election': [/^term 3: leader at work, killed$/m, /terms seen: 1 2 3 4$/m],
   'time-travel': [/^in the evening: apple 8, pear 4, 3 orders$/m, /^restored: apple 8, pear 4$/m],
+  tracing: [
+    /^main: POST \/orders, trace 0123\w+, span \w+, parent 0+aa$/m,
+    /^(?=.*POST \/orders, (trace \w+), span (\w+)).*main: place order, \1, span \w+, parent \2/s,
+    /^(?=.*place order, (trace \w+), span (\w+)).*worker: confirm order, \1, span \w+, parent \2/s,
+    /^order 1 is confirmed$/m,
+  ],
 };
 
 const IS_LONG = process.env.LONG === '1';

@@ -1,10 +1,10 @@
 /** Tango, with calls for the built-in objects. */
 
-import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { keepName, TangoError } from '../actors/tango-error.ts';
+import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
-import { takeTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns, takeTurns } from '../runtime/log/loop-turns.ts';
 import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
@@ -184,7 +184,7 @@ export class Tango extends TangoOfLog {
   }
 
   async *#export(names: ReadonlySet<string> | undefined): AsyncIterable<string> {
-    const { runningExport } = await apart(() => import('./export/running-export.ts'));
+    const { runningExport } = await inTurns(apart(() => import('./export/running-export.ts')));
     this.world.gate.check();
     await this.settled();
     yield* runningExport(this.world, names);

@@ -49,13 +49,18 @@ async function* pieceOf(text: string | Uint8Array): AsyncGenerator<Uint8Array> {
   yield Buffer.from(text);
 }
 
-/** Makes a store, and a second one from its export; checks that both export the same. */
+/** Makes a store, and a second one from its export; checks that both export the same, open or not. */
 async function copied(
   fill: (tango: Tango) => Promise<unknown>,
 ): Promise<{ copy: string; text: string }> {
   const store = newPlace();
-  await inStore(store, fill);
+  let running = '';
+  await inStore(store, async (tango) => {
+    await fill(tango);
+    for await (const line of tango.export()) running += line;
+  });
   const text = await exported(store);
+  assert.fixture(running, text);
   const copy = newPlace();
   await importStore(copy, pieceOf(text));
   assert.equal(readdirSync(copy), ['log'], 'nothing else is left there');

@@ -27,7 +27,7 @@ export interface Terminal {
 export function topCommand(): Command {
   return new Command('top')
     .summary('watch a running log in the terminal')
-    .description('shows what tango.dashboard() shows, once a second, until interrupted')
+    .description('shows the log of tango.dashboard(), once a second, until interrupted')
     .argument('<url>', 'address that tango.dashboard() gives, as http://127.0.0.1:4321/')
     .addHelpText('after', '\nWhere standard output is no terminal, it shows one second and ends.')
     .action((url: string) => top(url, process.stdout));

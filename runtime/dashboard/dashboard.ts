@@ -14,13 +14,13 @@
  * request for another host is refused, and no other origin may read an answer.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Html } from './html.ts';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { TangoError } from '../../actors/tango-error.ts';
 import { apart, performance, unheldDelay } from '../../shared-memory/real-time.ts';
 import { checkInteger, checkKeys } from '../log/arguments.ts';
 import { inTurns } from '../log/loop-turns.ts';
+import type { Html } from './html.ts';
 import { type FiguresSource, type LogFigures, Viewers } from './log-figures.ts';
 import { PAGE_POLICY, page, stillPage } from './page.ts';
 import { type ObjectPanels, panels } from './panels.ts';
@@ -136,7 +136,10 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
     if (path === '/figures') return stream(viewers, response, data);
     if (path === '/') {
       return sendPage(response, async () => {
-        await Promise.race([objects?.look(), unheldDelay(LOOK_MS_MAX, new AbortController().signal)]);
+        await Promise.race([
+          objects?.look(),
+          unheldDelay(LOOK_MS_MAX, new AbortController().signal),
+        ]);
         return page(allPanels(viewers.now(), showsData));
       });
     }

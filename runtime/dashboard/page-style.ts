@@ -94,6 +94,11 @@ li small { flex: 0 0 5rem; line-height: 1.8; }
 @media (max-width: 26rem) {
   .threads tr > :last-child { display: none; }
 }
+@media (max-width: 32rem) {
+  .named tr { display: flex; flex-wrap: wrap; border-bottom: 1px solid var(--rule); }
+  .named tr > * { flex: 1; border: 0; padding-block: .15rem; }
+  .named tr > :first-child { flex: 0 0 100%; } .named th:first-child { display: none; }
+}
 @media (min-width: 56rem) {
   main { grid-template-columns: repeat(2, minmax(0, 1fr)); }
   .wide { grid-column: 1 / -1; } .charts { grid-template-columns: repeat(5, minmax(0, 1fr)); }

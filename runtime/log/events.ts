@@ -35,8 +35,8 @@ const channels: Partial<Record<keyof TangoEvents, Channel>> = {};
 let waiting = 0;
 
 /**
- * `message` is called at once, and only if there are subscribers. These run in the caller's async context,
- * but AFTER the step that is under way: they may use the log.
+ * `message` is called at once, and only if there are subscribers. These run AFTER the step that is under
+ * way, so they may use the log.
  */
 export function publish<N extends keyof TangoEvents>(name: N, message: () => TangoEvents[N]): void {
   const to = (channels[name] ??= channel(`tangolog:${name}`));

@@ -1,8 +1,5 @@
 /** objects(), export(), metrics(), events, and the objects on the dashboard, as a program sees them. */
-import { Copies } from '../../runtime/objects/history/copies.ts';
-import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import { countChanges } from '../../runtime/stats/object-figures.ts';
-import { TangoLogMap } from '../tango-log-map.ts';
+
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,9 +14,13 @@ import { LogMemory } from '../../actors/log-memory.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import type { TangoEvents } from '../../runtime/log/events.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { Copies } from '../../runtime/objects/history/copies.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import { countChanges } from '../../runtime/stats/object-figures.ts';
 import { IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { ExportOptions, Tango } from '../tango.ts';
+import { TangoLogMap } from '../tango-log-map.ts';
 import { chosen } from './chosen-cases.ts';
 import { codeOf, OpenedLogs } from './opened-logs.ts';
 
@@ -104,6 +105,14 @@ async function failJob(tango: Tango, error: Error): Promise<void> {
   await tango.until(() => mail.stats().failed || undefined);
   stop.abort();
   await work;
+}
+
+async function startWorker(tango: Tango, what: 'hold' | 'count'): Promise<Worker> {
+  const workerData = { handle: tango.handle, what, concurrency: 1 };
+  const file = new URL(`./jobs-worker${extname(import.meta.url)}`, import.meta.url);
+  const worker = new Worker(file, { workerData });
+  await within(LATEST_MS, 'a worker', once(worker, 'message'));
+  return worker;
 }
 
 everywhere('objects() and metrics() have what other threads did', async (tango, other) => {
@@ -195,6 +204,23 @@ everywhere('an export is of one moment, and holds nothing in the log', async (ta
   assert.is(tango.stats().views.objects, 0);
 });
 
+if (IS_LONG) {
+  everywhere('an export has whole transactions while threads are killed', async (tango, other) => {
+    const jobs = await other.jobs('jobs');
+    for (let added = 300; added <= 900; added += 300) {
+      const worker = await startWorker(other, 'count');
+      await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
+      const trim = async (): Promise<void> => other.forget(await other.checkpoint());
+      for (const meanwhile of [trim, () => worker.terminate()]) {
+        const [lines] = await Promise.all([parsed(tango.export()), meanwhile()]);
+        // Each key is a job, or is done.
+        const keys = lines.flatMap(({ key }) => key ?? []);
+        assert.equal([keys.length, new Set(keys).size], [added, added]);
+      }
+    }
+  });
+}
+
 cases('an export that trims overtake begins again, and at last holds the log', async () => {
   const tango = await logs.open({ logBytes: 2 ** 22 });
   const other = await logs.attach(tango);
@@ -210,7 +236,8 @@ cases('an export that trims overtake begins again, and at last holds the log', a
     holds.push(isHeld());
     const tail = other.log.tailSync();
     world.client.outside(() => {
-      while (!holds.at(-1) && sequencer.trimMark() <= tail) junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
+      while (!holds.at(-1) && sequencer.trimMark() <= tail)
+        junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
     });
     return all.filter(({ name }) => name === 'map');
   });
@@ -223,7 +250,9 @@ cases('an export has the chosen objects, or is refused before its first line', a
     apply(): void {}
     checkpoint(): void {}
     restore(): void {}
-    override references(): [] { return []; }
+    override references(): [] {
+      return [];
+    }
   }
   const tango = await logs.open();
   await tango.object(Places, 'places');
@@ -231,9 +260,16 @@ cases('an export has the chosen objects, or is refused before its first line', a
   const lines = await parsed(tango.export({ objects: ['count', 'count'] }));
   assert.equal(lines.slice(1, -1), [{ object: 'count', class: 'counter', value: 2 }]);
   const first = (options: unknown) => () =>
-    tango.export(options as ExportOptions)[Symbol.asyncIterator]().next();
+    tango
+      .export(options as ExportOptions)
+      [Symbol.asyncIterator]()
+      .next();
   assert.is(await codeOf(first({})), 'ERR_UNSUPPORTED');
-  for (const options of [null, { object: [] }, ...['count', [1], ['none']].map((objects) => ({ objects }))]) {
+  for (const options of [
+    null,
+    { object: [] },
+    ...['count', [1], ['none']].map((objects) => ({ objects })),
+  ]) {
     assert.is(await codeOf(first(options)), 'ERR_INVALID_ARGUMENT');
   }
 });
@@ -267,7 +303,10 @@ cases('each call that is refused for lack of room is told once', async () => {
   ];
   for (const call of calls) {
     assert.is(await codeOf(call), 'ERR_LOG_FULL');
-    assert.equal(full.splice(0).map(({ error }) => error.code), ['ERR_LOG_FULL']);
+    assert.equal(
+      full.splice(0).map(({ error }) => error.code),
+      ['ERR_LOG_FULL'],
+    );
   }
 });
 
@@ -290,10 +329,7 @@ inLongRun(cases)('deaths are told: of a job once, of the log in each thread', as
   const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
   await (await logs.attach(tango)).jobs('jobs');
   await (await tango.jobs('jobs')).add('x', { key: 'k' });
-  const workerData = { handle: tango.handle, what: 'hold', concurrency: 1 };
-  const file = new URL(`./jobs-worker${extname(import.meta.url)}`, import.meta.url);
-  const worker = new Worker(file, { workerData });
-  await within(LATEST_MS, 'a job', once(worker, 'message'));
+  const worker = await startWorker(tango, 'hold');
   await worker.terminate();
   await until('the failure', () => failures.length > 0);
   await tango.kill('sequencer');

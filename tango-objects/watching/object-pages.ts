@@ -3,7 +3,7 @@ import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
 import type { Html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import { clearTimeout, setTimeout, type Timer } from '../../shared-memory/real-time.ts';
+import { unheldDelay } from '../../shared-memory/real-time.ts';
 import { entriesPage } from './entries-page.ts';
 import { emptyPanels, objectPanels } from './object-panels.ts';
 import { ObjectSurvey, type Survey } from './object-survey.ts';
@@ -18,7 +18,7 @@ export class SurveyedPages implements ObjectPages {
   /** A text says why there is none. */
   #latest: Survey | string = NOT_YET;
   #looking: Promise<void> | undefined;
-  #forgetting: Timer | undefined;
+  #unwatched: AbortController | undefined;
   /** Pages of entries are made one after the other: each may take a copy of its map. */
   #lastPage: Promise<unknown> = Promise.resolve();
 
@@ -43,16 +43,21 @@ export class SurveyedPages implements ObjectPages {
   }
 
   async #look(): Promise<void> {
-    clearTimeout(this.#forgetting);
+    this.#unwatched?.abort();
     this.#survey ??= new ObjectSurvey(this.#world);
     // Only the code: every viewer sees it, and a message may have data in it.
     const failed = ({ code, name }: NodeJS.ErrnoException): string =>
       `The objects cannot be read: ${code ?? name}`;
     this.#latest = await this.#survey.look().catch(failed);
     this.#looking = undefined;
-    this.#forgetting = setTimeout(() => {
-      this.#survey = undefined;
-      this.#latest = NOT_YET;
-    }, KEPT_MS).unref();
+    this.#unwatched = new AbortController();
+    void this.#forgetLater(this.#unwatched.signal);
+  }
+
+  async #forgetLater(signal: AbortSignal): Promise<void> {
+    await unheldDelay(KEPT_MS, signal);
+    if (signal.aborted) return;
+    this.#survey = undefined;
+    this.#latest = NOT_YET;
   }
 }

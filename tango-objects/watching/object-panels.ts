@@ -43,7 +43,9 @@ function objectsPanel({ objects }: Survey, memory: LogMemory, showsData: boolean
   const used = memory.views.states();
   const room = `${shortBytes(used)} of ${shortBytes(statesMax(memory))}`;
   const notes = [
-    used === 0 ? 'Bytes are known from the first checkpoint on.' : `${room} at the last checkpoint.`,
+    used === 0
+      ? 'Bytes are known from the first checkpoint on.'
+      : `Bytes as of the last checkpoint: ${room}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
     showsData ? '' : 'Entries of maps and single jobs are shown at the dataUrl of this dashboard.',
   ];

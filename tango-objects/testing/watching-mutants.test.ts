@@ -1,0 +1,34 @@
+/** As mutants.test.ts, for the rules of exports, events and the dashboard. */
+import { suite } from 'uvu';
+import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
+
+const WATCHING = 'tango-objects/testing/watching';
+
+const mutants = suite('mutants of watching');
+testMutants(mutants, [
+  {
+    what: 'an export leaves its values in the log',
+    file: 'tango-objects/export/running-export',
+    edits: [['hasValues: true', 'hasValues: false']],
+    seenBy: [WATCHING, 'holds nothing in the log: memory, direct'],
+  },
+  {
+    what: 'copies hold the log for ever',
+    file: 'runtime/objects/history/copies',
+    edits: [['holds.release(held);', ';']],
+    seenBy: [WATCHING, 'trims overtake'],
+  },
+  {
+    what: 'any secret of the right length shows data',
+    file: 'runtime/dashboard/dashboard',
+    edits: [[' && timingSafeEqual(given, wanted)', '']],
+    seenBy: [WATCHING, 'only with its secret'],
+  },
+  {
+    what: 'entries are shown without the secret',
+    file: 'runtime/dashboard/dashboard',
+    edits: [['showsData && objects !== undefined', 'objects !== undefined']],
+    seenBy: [WATCHING, 'only with its secret'],
+  },
+]);
+mutants.run();
