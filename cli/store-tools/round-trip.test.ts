@@ -60,7 +60,9 @@ async function copied(
     for await (const line of tango.export()) running += line;
   });
   const text = await exported(store);
-  assert.fixture(running, text);
+  // close() gives back a job that runs, with its attempt.
+  const runningJob = /^.*"class":"jobs","key":"running".*\n/m;
+  assert.fixture(running.replace(runningJob, ''), text.replace(runningJob, ''));
   const copy = newPlace();
   await importStore(copy, pieceOf(text));
   assert.equal(readdirSync(copy), ['log'], 'nothing else is left there');

@@ -98,12 +98,8 @@ export class Views {
         this.#bindingOf(entry, host),
     };
     this.hosted = new HostedObjects(hosting, types);
-    this.past = new Past({
-      ...hosting,
-      hosted: this.hosted,
-      holds: this.holds,
-      updateAt: (place) => this.#tryUpdateAt(place),
-    });
+    const updateAt = (place: LogReference) => this.#tryUpdateAt(place);
+    this.past = new Past({ ...hosting, hosted: this.hosted, holds: this.holds, updateAt });
     this.#checkpointer = new Checkpointer({
       client,
       playback: this.#playback,

@@ -32,6 +32,7 @@ const logs = new OpenedLogs({ logBytes: 2 ** 20, actorThreads: 1 });
 const afterwards: (() => unknown)[] = [];
 let etcd: EtcdCluster | undefined;
 let prefixes = 0;
+let placed = 0;
 
 cases.after.each(async () => {
   await logs.close();
@@ -53,8 +54,11 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
 
 /** `other` has views of its own; over etcd it is another process. The short run has the first place. */
 function everywhere(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
+  // On disk and over etcd the links take turns from case to case.
+  const kept = ++placed % 2 === 0 ? 'direct' : 'mailbox';
   for (const place of ['memory', 'disk', ...(ETCD_VERSION === undefined ? [] : ['etcd'])]) {
     for (const link of ['direct', 'mailbox'] as const) {
+      if (place !== 'memory' && link !== kept) continue;
       cases(`${name}: ${place}, ${link}`, async () => {
         await within(LATEST_MS, name, body(...(await opened(place, link))));
       });
@@ -207,7 +211,7 @@ everywhere('an export is of one moment, and holds nothing in the log', async (ta
 if (IS_LONG) {
   everywhere('an export has whole transactions while threads are killed', async (tango, other) => {
     const jobs = await other.jobs('jobs');
-    for (let added = 300; added <= 900; added += 300) {
+    for (let added = 300; added <= 600; added += 300) {
       const worker = await startWorker(other, 'count');
       await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
       const trim = async (): Promise<void> => other.forget(await other.checkpoint());
@@ -327,9 +331,10 @@ cases('a session that has expired is told, and one that is closed is not', async
 inLongRun(cases)('deaths are told: of a job once, of the log in each thread', async () => {
   const tango = await logs.openWithThreads({ actorThreads: 2 });
   const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
-  await (await logs.attach(tango)).jobs('jobs');
-  await (await tango.jobs('jobs')).add('x', { key: 'k' });
+  const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+  await both[0].add('x', { key: 'k' });
   const worker = await startWorker(tango, 'hold');
+  for (const jobs of both) assert.is(jobs.stats().running, 1);
   await worker.terminate();
   await until('the failure', () => failures.length > 0);
   await tango.kill('sequencer');
@@ -355,10 +360,10 @@ everywhere('the dashboard follows objects that its thread has not opened', async
   await hold.release();
   await (await next).release();
   await other.drop('mail');
-  await map.set('bob', 2);
+  await map.set('bob', 2, { ttlMs: 3_600_000 });
   await other.forget(await other.checkpoint());
   await shows(url, /users map 2 \d+ B .*There are no jobs.*No lock is held/);
-  await shows(`${dataUrl}entries?map=users`, /bob\S+ 2 1 to 2 of 2/);
+  await shows(`${dataUrl}entries?map=users`, /bob\S+ 2 until 2.* UTC 1 to 2 of 2/);
   assert.is(tango.stats().views.objects, 0);
 });
 

@@ -9,7 +9,7 @@ import type { PastWorld } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../replicated-map.ts';
 import { openView } from './object-info.ts';
 import { MAP_CLASSES } from './object-survey.ts';
-import { shownText, shownValue } from './shown-text.ts';
+import { shownText, shownTime, shownValue } from './shown-text.ts';
 
 const ENTRIES_MAX = 50;
 
@@ -25,10 +25,12 @@ export async function entriesPage(world: PastWorld, query: URLSearchParams): Pro
   if (!/^\d{0,15}$/.test(start)) throw invalid('from', start, 'an integer from 0 on');
   const from = Number(start);
   const map = await mapOf(world, name);
-  const found = await findEntries(map, find, from);
-  const rows = found.slice(0, ENTRIES_MAX).map(([key, value]) => {
+  const found = await findKeys(map, find, from);
+  const rows = found.slice(0, ENTRIES_MAX).map((key) => {
+    const deadline = map.expiresAt(key);
+    const until = deadline === undefined ? '' : html` <small>until ${shownTime(deadline)}</small>`;
     return html`<tr><td><code>${shownValue(key)}</code></td>
-<td><code>${shownValue(value)}</code></td></tr>`;
+<td><code>${shownValue(map.get(key))}</code>${until}</td></tr>`;
   });
   const link = (text: string, at: number): Html =>
     html`<a href="${entriesLink({ map: name, find, from: `${at}` })}">${text}</a>`;
@@ -56,13 +58,13 @@ async function mapOf(world: PastWorld, name: string): Promise<AnyMap> {
 }
 
 /** One more than a page has, if there is a next page. */
-async function findEntries(map: AnyMap, find: string, from: number): Promise<[unknown, unknown][]> {
-  const found: [unknown, unknown][] = [];
+async function findKeys(map: AnyMap, find: string, from: number): Promise<unknown[]> {
+  const found: unknown[] = [];
   let passed = 0;
-  for (const [key, value] of map.entries()) {
+  for (const key of map.keys()) {
     if (isTurnOver()) await nextTurn();
     if (find !== '' && !(typeof key === 'string' ? key : shownValue(key)).includes(find)) continue;
-    if (passed++ >= from && found.push([key, value]) > ENTRIES_MAX) break;
+    if (passed++ >= from && found.push(key) > ENTRIES_MAX) break;
   }
   return found;
 }

@@ -25,8 +25,8 @@ import {
   type StreamId,
 } from '../records/log.ts';
 import { lowestReference } from '../records/log-reference.ts';
-import { ANY_TERM } from '../sessions/own-session.ts';
 import { type Commit, type ObjectId, streamOf } from '../records/record.ts';
+import { ANY_TERM } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
 import type { CallLine } from './call-line.ts';
 import type { Outbox } from './outbox.ts';
