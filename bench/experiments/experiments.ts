@@ -28,6 +28,7 @@ import {
   objectViews,
   registerViews,
 } from './object-experiments.ts';
+import { experiment as adapters } from './objects/adapters.bench.ts';
 import { experiment as cluster } from './objects/cluster.bench.ts';
 import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
@@ -72,6 +73,7 @@ export const experiments: readonly Experiment[] = [
   namespace,
   ledgers,
   pool,
+  adapters,
   corfuStore,
   corfuSmr,
   waits,

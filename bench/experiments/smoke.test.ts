@@ -118,6 +118,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     'set to watch event',
   ],
   ledgers: ['append', 'read'],
+  adapters: ['rate limit', 'session, read', 'session, changed'],
   pool: ['empty task', 'task with a transaction'],
   'corfu-store': ['multi-get', 'multi-get, reads', 'multi-put', 'multi-put, appends'],
   'corfu-smr': ['executed'],

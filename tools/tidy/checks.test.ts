@@ -113,6 +113,17 @@ checks('lets an example use the public face and nothing else', () => {
   assert.equal(places(checkImportDirection(tree(files))), ['bench/c.ts:1', 'examples/b.ts:2']);
 });
 
+checks('lets an adapter use the library through the public face alone', () => {
+  const files = {
+    'index.ts': "export * from './adapters/c.ts';",
+    'runtime/a.ts': '',
+    'adapters/b.ts': "import '../index.ts';\nimport './c.ts';\nimport '../runtime/a.ts';",
+    'adapters/c.ts': '',
+    'adapters/testing/d.ts': "import '../../runtime/a.ts';",
+  };
+  assert.equal(places(checkImportDirection(tree(files))), ['adapters/b.ts:3', 'index.ts:1']);
+});
+
 checks('finds apparatus of tests in the product, and lets tests and bench/ use it', () => {
   const text = "import './testing/a.ts';";
   const files = {

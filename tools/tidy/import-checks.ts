@@ -18,16 +18,20 @@ export const FOLDERS = [
   'tango-objects',
   'tools',
   'cli',
+  'adapters',
   'bench',
   'examples',
 ] as const;
 /** Programs as users write them: they know the public face alone. */
 const EXAMPLES = 'examples/';
+/** The build joins the library into index.js: any other import would load its classes a second time. */
+const ADAPTERS = 'adapters/';
 const INDEX = 'index.ts';
 const TIDY = 'tools/tidy/tidy.test.ts';
 const TEST_PACKAGES: ReadonlySet<string> = new Set(['@sinonjs', 'fast-check', 'tinypool', 'uvu']);
 /** Whose files only tests import. */
 const TEST_FOLDERS: readonly string[] = [
+  'adapters/testing/',
   'bench/',
   'cli/',
   'tools/',
@@ -55,6 +59,9 @@ export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
       if (path.startsWith(EXAMPLES) && target !== INDEX) {
         const instead = `use what ${INDEX} exports, as a user`;
         yield { path, line, what: `imports ${target} into an example`, instead };
+      } else if (isAdapter(path) && target !== INDEX && !target.startsWith(ADAPTERS)) {
+        const instead = `use what ${INDEX} exports`;
+        yield { path, line, what: `imports ${target} into an adapter`, instead };
       } else if (rankOf(target) > rank || target === TIDY) {
         const instead = `use only what lies to the left in ${FOLDERS.join(' ← ')}`;
         yield { path, line, what: `imports ${target} against the direction`, instead };
@@ -73,7 +80,12 @@ const PRODUCT: ReadonlySet<string> = new Set([
   'actors',
   'runtime',
   'tango-objects',
+  'adapters',
 ]);
+
+function isAdapter(path: string): boolean {
+  return path.startsWith(ADAPTERS) && isProduct(path);
+}
 
 function isProduct(path: string): boolean {
   return PRODUCT.has(path.split('/', 1)[0]) && !isTest(path) && !path.includes('/testing/');

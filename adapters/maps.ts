@@ -1,0 +1,45 @@
+/** What all adapters need of the map that they are given. */
+import { inspect } from 'node:util';
+import { TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
+
+export type AnyMap<K, V> = TangoMap<K, V> | TangoLogMap<K, V> | TangoSortedMap<K, V>;
+
+/** A map as a program passes it: opened with these types, or without any. */
+export type GivenMap<K, V> = AnyMap<K, V> | AnyMap<unknown, unknown>;
+export type GivenSortedMap<K, V> = TangoSortedMap<K, V> | TangoSortedMap;
+
+/** A century: as good as for ever, and its end is still a valid date. */
+const TTL_MS_MAX = 100 * 365 * 86_400_000;
+
+export function checkMap<K, V>(map: GivenMap<K, V>): AnyMap<K, V> {
+  const isMap = [TangoMap, TangoLogMap, TangoSortedMap].some((Type) => map instanceof Type);
+  if (!isMap) throw invalid('map', map, 'the result of `await tango.map(name)`');
+  return map as AnyMap<K, V>;
+}
+
+export function checkSortedMap<K, V>(map: GivenSortedMap<K, V>): TangoSortedMap<K, V> {
+  if (map instanceof TangoSortedMap) return map as TangoSortedMap<K, V>;
+  throw invalid('map', map, 'the result of `await tango.sortedMap(name)`');
+}
+
+/** Runs `body` as a transaction in the log of `map`. */
+export function transact<K, V, T>(map: AnyMap<K, V>, body: () => T): Promise<T> {
+  // biome-ignore lint/complexity/useLiteralKeys: it is protected, and an adapter has no `tango` to ask
+  return map['transact'](body);
+}
+
+/** As transact; blocks. */
+export function transactSync<K, V, T>(map: AnyMap<K, V>, body: () => T): T {
+  // biome-ignore lint/complexity/useLiteralKeys: as above
+  return map['transactSync'](body);
+}
+
+/** The nearest `ttlMs` that a map takes: packages also pass zero, fractions and Infinity. */
+export function ttlOf(ms: number): number {
+  return Math.min(Math.max(Math.ceil(ms), 1), TTL_MS_MAX);
+}
+
+export function invalid(name: string, value: unknown, expected: string): TangoError {
+  const shown = inspect(value, { depth: -1, maxStringLength: 80 });
+  return new TangoError('ERR_INVALID_ARGUMENT', `${name} must be ${expected}: ${name}=${shown}`);
+}

@@ -1,0 +1,8 @@
+/** `require('tangolog/express-session')`. */
+import type * as esm from '../express-session.ts' with { 'resolution-mode': 'import' };
+
+export type * from '../express-session.ts' with { 'resolution-mode': 'import' };
+
+export declare const store: typeof esm.store;
+
+module.exports = require('./load.cjs')('../express-session.js');

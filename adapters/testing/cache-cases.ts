@@ -1,0 +1,125 @@
+/** keyv 6, whose suite is not on npm, and cache-manager. */
+import assert from 'node:assert/strict';
+import { createCache } from 'cache-manager';
+import { Keyv } from 'keyv';
+import { createKeyv, store as storeOfKeyv5 } from '../cache-manager.ts';
+import { store } from '../keyv.ts';
+import { type Cases, collect, HOUR_MS } from './contract.ts';
+
+export const cacheCases: Cases = {
+  async 'keyv: another thread reads every kind of value, serialized or not'({ sortedMaps }) {
+    const values = [false, null, 0, '', `"it's"`, { deep: [Buffer.from([0, 255])] }, 2n ** 70n];
+    for (const options of [{}, { serialization: false } as const]) {
+      const [one, other] = (await sortedMaps()).map((map) => new Keyv(store(map), options));
+      for (const value of values) {
+        assert.equal(await one.set(`a'b:ü`, value), true);
+        assert.deepEqual(await other.get(`a'b:ü`), value);
+      }
+    }
+  },
+
+  async 'keyv: has and delete tell whether a key was there'({ sortedMaps }) {
+    const [one, other] = (await sortedMaps()).map(store);
+    assert.equal(new Keyv(one).store, one, 'used without a bridge');
+    await one.set('a', 'value');
+    await one.disconnect!();
+    assert.deepEqual([await other.has('a'), await other.delete('a')], [true, true]);
+    assert.deepEqual([await one.has('a'), await one.delete('a')], [false, false]);
+    assert.equal(await one.get('a'), undefined);
+  },
+
+  async 'keyv: calls on many keys answer for each'({ sortedMaps }) {
+    const [one, other] = (await sortedMaps()).map(store);
+    assert.deepEqual(await one.setMany(['a', 'c'].map((key) => ({ key, value: key }))), [
+      true,
+      true,
+    ]);
+    assert.deepEqual(await other.getMany(['c', 'b', 'a']), ['c', undefined, 'a']);
+    assert.deepEqual(await other.deleteMany(['a', 'b']), [true, false]);
+    assert.deepEqual(await one.hasMany(['a', 'c']), [false, true]);
+    for (const call of ['setMany', 'getMany', 'hasMany', 'deleteMany'] as const) {
+      assert.deepEqual(await one[call]([]), []);
+    }
+  },
+
+  async 'keyv: entries expire in the map, at the date given'({ sortedMaps, pass }) {
+    const [one, other] = (await sortedMaps()).map(store);
+    const expires = Date.now() + HOUR_MS;
+    await one.setMany(['a', 'b', 'c', 'kept', 'past'].map((key) => ({ key, value: 1, expires })));
+    await one.set('kept', 2);
+    await one.set('past', 2, Date.now());
+    await one.set('far', 3, Number.POSITIVE_INFINITY);
+    pass(HOUR_MS - 1);
+    assert.deepEqual(await other.hasMany(['a', 'past']), [true, false]);
+    pass(1);
+    assert.deepEqual(Object.fromEntries(await collect(other.iterator!())), { far: 3, kept: 2 });
+    assert.deepEqual(await Promise.all([other.get('a'), other.has('b'), other.delete('c')]), [
+      undefined,
+      false,
+      false,
+    ]);
+  },
+
+  async 'keyv: namespaces are apart, even if one begins with another'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const named = ['a', 'ab', 'a:b'].map((namespace) => new Keyv(store(map), { namespace }));
+    const all = [new Keyv(store(map)), ...named];
+    for (const [i, keyv] of all.entries()) await keyv.set('key', i);
+    for (const [i, keyv] of all.entries()) {
+      assert.deepEqual(await collect(keyv.iterator()), [['key', i]]);
+      await keyv.clear();
+      assert.deepEqual(await collect(keyv.iterator()), []);
+    }
+  },
+
+  async 'keyv: a failure is reported once'({ tango, sortedMaps }) {
+    const [map] = await sortedMaps();
+    const keyv = new Keyv(store(map));
+    const codes: string[] = [];
+    keyv.on('error', ({ code }) => codes.push(code));
+    await tango.drop(map.name);
+    assert.equal(await keyv.set('a', 1), false);
+    assert.deepEqual(codes, ['ERR_DROPPED']);
+  },
+
+  async 'keyv, cache-manager: a store in the wrong place says where it belongs'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const Keyv5 = createKeyv(map).constructor;
+    assert.throws(() => Reflect.construct(Keyv5, [store(map)]), /tangolog\/cache-manager/);
+    const cache = createCache({ stores: [storeOfKeyv5(map) as never] });
+    await assert.rejects(cache.set('a', 1), /createKeyv/);
+  },
+
+  async 'cache-manager: what one thread has computed serves others until it expires'({
+    sortedMaps,
+    pass,
+  }) {
+    const maps = await sortedMaps();
+    const [one, other] = maps.map((map) =>
+      createCache({ stores: [createKeyv(map)], ttl: HOUR_MS }),
+    );
+    assert.equal(await one.wrap('a', () => 1), 1);
+    assert.equal(await other.wrap('a', () => 2), 1);
+    assert.equal(await other.ttl('a'), Date.now() + HOUR_MS);
+    pass(HOUR_MS);
+    assert.deepEqual([...maps[0]], []);
+    assert.equal(await other.wrap('a', () => 3), 3);
+  },
+
+  async 'cache-manager: many keys, iteration and clear keep to their namespace'({
+    sortedMaps,
+    pass,
+  }) {
+    const [one, other] = (await sortedMaps()).map((map, i) =>
+      createCache({ stores: [createKeyv(map, { namespace: `cache-${i}` })] }),
+    );
+    await other.set('a', 'other');
+    await one.mset(['a', 'b', 'c'].map((key, i) => ({ key, value: i, ttl: i * HOUR_MS })));
+    pass(HOUR_MS);
+    assert.deepEqual(await one.mget(['a', 'b', 'c']), [0, undefined, 2]);
+    await one.mdel(['a']);
+    assert.deepEqual(await collect(one.stores[0].iterator!(undefined)), [['c', 2]]);
+    await one.clear();
+    assert.deepEqual([await one.get('c'), await other.get('a')], [undefined, 'other']);
+  },
+};

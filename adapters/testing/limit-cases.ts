@@ -1,0 +1,191 @@
+/** The rate limiters of Express and Fastify, each with two views of its map. */
+import assert from 'node:assert/strict';
+import fastifyLimit, { type RateLimitPluginOptions } from '@fastify/rate-limit';
+import express from 'express';
+import { rateLimit } from 'express-rate-limit';
+import fastify, { type FastifyInstance } from 'fastify';
+import type { TangoMap } from '../../index.ts';
+import { store } from '../express-rate-limit.ts';
+import { store as fastifyStore } from '../fastify-rate-limit.ts';
+import { type Cases, HOUR_MS, serve } from './contract.ts';
+
+export const limitCases: Cases = {
+  async 'express-rate-limit: a window begins with the first hit, and later ones do not move it'({
+    maps,
+    pass,
+  }) {
+    const [one, other] = (await maps()).map(hourly);
+    const resetTime = new Date(Date.now() + HOUR_MS);
+    assert.deepEqual(await one.increment('a'), { totalHits: 1, resetTime });
+    pass(HOUR_MS - 1);
+    assert.deepEqual(await other.increment('a'), { totalHits: 2, resetTime });
+    assert.deepEqual(await one.get('a'), { totalHits: 2, resetTime });
+    await one.increment('b');
+    pass(1);
+    assert.equal(await one.get('a'), undefined);
+    assert.deepEqual(await other.increment('a'), {
+      totalHits: 1,
+      resetTime: new Date(Date.now() + HOUR_MS),
+    });
+    assert.equal((await other.increment('b')).totalHits, 2);
+  },
+
+  async 'express-rate-limit: hits at the same time get different counts, in every kind of map'({
+    tango,
+    maps,
+    sortedMaps,
+  }) {
+    const inLog = await tango.map('hits in the log', { values: 'log', durability: 'later' });
+    for (const views of [await maps(), await sortedMaps(), [inLog, inLog]]) {
+      const stores = views.map(hourly);
+      const counts = Array.from({ length: 20 }, (_, i) => i + 1);
+      const hits = await Promise.all(counts.map((i) => stores[i % 2].increment('a')));
+      assert.deepEqual(new Set(hits.map(({ totalHits }) => totalHits)), new Set(counts));
+    }
+  },
+
+  async 'express-rate-limit: a refund stops at zero, and neither opens nor moves a window'({
+    maps,
+    pass,
+  }) {
+    const views = await maps();
+    const [one, other] = views.map(hourly);
+    const { resetTime } = await one.increment('a');
+    pass(1);
+    for (const key of ['a', 'a', 'absent']) await other.decrement(key);
+    assert.deepEqual(await one.get('a'), { totalHits: 0, resetTime });
+    assert.deepEqual([...views[0].keys()], ['a']);
+  },
+
+  async 'express-rate-limit: one key is reset, or all'({ maps }) {
+    const [one, other] = (await maps()).map(hourly);
+    for (const key of ['a', 'b']) await one.increment(key);
+    await other.resetKey('a');
+    assert.deepEqual([await one.get('a'), (await one.get('b'))?.totalHits], [undefined, 1]);
+    await other.resetAll();
+    assert.equal(await one.get('b'), undefined);
+  },
+
+  async 'express-rate-limit: two limiters count twice only if they share a map'({ maps }) {
+    const [[first], [second], [shared]] = [await maps(), await maps(), await maps()];
+    const codes: unknown[] = [];
+    const note = (error: unknown) => void codes.push((error as { code: string }).code);
+    const limiter = (map: TangoMap) =>
+      rateLimit({
+        limit: 1,
+        windowMs: HOUR_MS,
+        store: store(map),
+        logger: { error: note, warn: note },
+      });
+    const app = express();
+    app.use('/apart', limiter(first), limiter(second), (_request, response) => response.end());
+    app.use('/shared', limiter(shared), limiter(shared));
+    using server = await serve(app);
+    assert.equal((await fetch(`${server.url}/apart`)).status, 200);
+    const { status, headers } = await fetch(`${server.url}/apart`);
+    assert.deepEqual([status, headers.get('retry-after'), codes], [429, '3600', []]);
+    await fetch(`${server.url}/shared`);
+    assert.deepEqual(codes, ['ERR_ERL_DOUBLE_COUNT']);
+  },
+
+  async 'fastify-rate-limit: threads share a window, and a ban'({ maps, pass }) {
+    const ask = await limited(await maps(), { ban: 1 });
+    assert.equal(await ask('/'), '200 for 1 h');
+    pass(HOUR_MS / 2);
+    assert.equal(await ask('/', '/'), '429 for 0.5 h, 403 for 0.5 h');
+    pass(HOUR_MS / 2);
+    assert.equal(await ask('/'), '200 for 1 h');
+  },
+
+  async 'fastify-rate-limit: routes count separately, in whichever order threads add them'({
+    maps,
+  }) {
+    const urls = ['/a', '/b'];
+    const ask = await limited(await maps(), {}, (app) => {
+      for (const url of urls.reverse()) app.get(url, { config: { rateLimit: {} } }, async () => '');
+    });
+    assert.match(await ask('/a', '/a', '/b', '/b', '/'), /^200.*429.*200.*429.*200/);
+  },
+
+  async 'fastify-rate-limit: continueExceeding begins the window again'({ maps, pass }) {
+    const ask = await limited(await maps(), { max: 2, continueExceeding: true });
+    await ask('/');
+    pass(HOUR_MS / 2);
+    assert.equal(await ask('/', '/'), '200 for 0.5 h, 429 for 1 h');
+    pass(HOUR_MS - 1);
+    assert.equal(await ask('/'), '429 for 1 h');
+  },
+
+  async 'fastify-rate-limit: exponentialBackoff doubles the window, up to the largest safe integer'({
+    maps,
+  }) {
+    const ask = await limited(await maps(), { exponentialBackoff: true });
+    assert.equal(
+      await ask('/', '/', '/', '/'),
+      '200 for 1 h, 429 for 1 h, 429 for 2 h, 429 for 4 h',
+    );
+    assert.match(await ask(...Array(35).fill('/')), /429 for 2501999792\.\d+ h$/);
+  },
+
+  async 'fastify-rate-limit: limits without a route count separately, are read and refunded'({
+    maps,
+  }) {
+    const remaining: number[] = [];
+    const ask = await limited(await maps(), { global: false }, (app) => {
+      const calls = { hit: {}, read: { increment: false }, refund: { refund: true } };
+      for (const name of ['a', 'b']) {
+        const check = app.createRateLimit({ max: 5 });
+        for (const [call, options] of Object.entries(calls)) {
+          app.get(`/${name}/${call}`, async (request) => {
+            const state = await check(request, options);
+            return remaining.push(state.isAllowed ? -1 : state.remaining);
+          });
+        }
+      }
+    });
+    await ask('/a/read', '/a/refund', '/a/hit', '/a/hit', '/b/hit', '/a/read', '/a/refund');
+    assert.deepEqual(remaining, [5, 5, 4, 3, 4, 3, 4]);
+  },
+
+  async 'express-rate-limit, fastify-rate-limit: a failure reaches the package'({ tango, maps }) {
+    const [map] = await maps();
+    await tango.drop(map.name);
+    await assert.rejects(store(map).increment('a'), { code: 'ERR_DROPPED' });
+    assert.match(await (await limited([map], {}))('/'), /^500/);
+    assert.match(await (await limited([map], { skipOnError: true }))('/'), /^200/);
+  },
+};
+
+function hourly(map: Parameters<typeof store>[0]): ReturnType<typeof store> {
+  const made = store(map);
+  rateLimit({ windowMs: HOUR_MS, store: made });
+  return made;
+}
+
+/** A server for each view, by default with one request an hour. What is returned asks them in turn. */
+async function limited(
+  views: readonly TangoMap[],
+  options: RateLimitPluginOptions,
+  addRoutes: (app: FastifyInstance) => void = () => {},
+): Promise<(...urls: string[]) => Promise<string>> {
+  const apps = views.map(() => fastify());
+  for (const [i, app] of apps.entries()) {
+    await app.register(fastifyLimit, {
+      max: 1,
+      timeWindow: HOUR_MS,
+      ...options,
+      store: fastifyStore(views[i]),
+    });
+    app.get('/', async () => '');
+    addRoutes(app);
+  }
+  let asked = 0;
+  return async (...urls) => {
+    const answers: string[] = [];
+    for (const url of urls) {
+      const { statusCode, headers } = await apps[asked++ % apps.length].inject(url);
+      answers.push(`${statusCode} for ${Number(headers['x-ratelimit-reset']) / 3600} h`);
+    }
+    return answers.join(', ');
+  };
+}

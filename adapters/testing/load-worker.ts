@@ -1,0 +1,26 @@
+/** An Express server that answers with what the limiter and the session have counted. Posts its URL. */
+import { parentPort, workerData } from 'node:worker_threads';
+import express from 'express';
+import { type AugmentedRequest, rateLimit } from 'express-rate-limit';
+import session from 'express-session';
+import { attach } from '../../index.ts';
+import { store as limitStore } from '../express-rate-limit.ts';
+import { store as sessionStore } from '../express-session.ts';
+import { HOUR_MS, serve } from './contract.ts';
+
+async function main(): Promise<void> {
+  const tango = await attach(workerData.handle);
+  const hits = limitStore(await tango.map('hits'));
+  const sessions = sessionStore(await tango.map('sessions'));
+  const app = express();
+  app.use(rateLimit({ windowMs: 24 * HOUR_MS, limit: workerData.limit, store: hits }));
+  app.use(session({ secret: 'secret', resave: false, saveUninitialized: false, store: sessions }));
+  app.use((request, response) => {
+    const own = request.session as { visits?: number };
+    if (request.path === '/count') own.visits = (own.visits ?? 0) + 1;
+    response.json({ hit: (request as AugmentedRequest).rateLimit.used, visits: own.visits });
+  });
+  parentPort!.postMessage((await serve(app)).url);
+}
+
+void main();

@@ -1,0 +1,23 @@
+/** Where adapters are tested: over both links, in memory and on disk. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { OpenOptions } from '../../index.ts';
+
+export interface Place {
+  readonly name: string;
+  /** Disposing of it removes the directory. */
+  prepare(): { readonly options: OpenOptions } & Disposable;
+}
+
+export const PLACES: readonly Place[] = (['direct', 'mailbox'] as const).flatMap((link) => [
+  { name: `${link}, in memory`, prepare: () => ({ options: { link }, [Symbol.dispose]() {} }) },
+  {
+    name: `${link}, on disk`,
+    prepare() {
+      const directory = mkdtempSync(join(tmpdir(), 'tangolog-adapters-'));
+      const remove = (): void => rmSync(directory, { recursive: true, force: true });
+      return { options: { link, directory }, [Symbol.dispose]: remove };
+    },
+  },
+]);

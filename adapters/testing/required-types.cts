@@ -1,0 +1,38 @@
+/** Never run: the build fails unless each adapter fits its package in a CommonJS program, too. */
+declare const fastifyLimit: typeof import('@fastify/rate-limit');
+declare const fastifySession: typeof import('@fastify/session');
+declare const cacheManager: typeof import('cache-manager');
+declare const expressLimit: typeof import('express-rate-limit');
+declare const expressSession: typeof import('express-session');
+declare const fastify: typeof import('fastify');
+declare const keyv: typeof import('keyv');
+declare const tangolog: typeof import('../../index.cts');
+declare const forLevel: typeof import('../required/abstract-level.cts');
+declare const forCacheManager: typeof import('../required/cache-manager.cts');
+declare const forExpressLimit: typeof import('../required/express-rate-limit.cts');
+declare const forExpressSession: typeof import('../required/express-session.cts');
+declare const forFastifyLimit: typeof import('../required/fastify-rate-limit.cts');
+declare const forFastifySession: typeof import('../required/fastify-session.cts');
+declare const forKeyv: typeof import('../required/keyv.cts');
+
+void tangolog.open().then(async (tango) => {
+  const secret = '';
+  new keyv.Keyv({ store: forKeyv.store(await tango.sortedMap('a')) });
+  cacheManager.createCache({
+    stores: [forCacheManager.createKeyv(await tango.sortedMap('b'), { namespace: 'a', ttl: 5 })],
+  });
+  const level: import('../required/abstract-level.cts').TangoLevel<string, number> =
+    new forLevel.TangoLevel(tango.sortedMap('c'));
+  await level.put('key', 1);
+  expressLimit.rateLimit({ store: forExpressLimit.store(await tango.map('d')) });
+  expressSession({ secret, store: forExpressSession.store(await tango.map<string, string>('e')) });
+  fastify().register(fastifyLimit, {
+    store: forFastifyLimit.store(await tango.map('f', { durability: 'later' })),
+  });
+  fastify().register(fastifySession, {
+    secret,
+    store: forFastifySession.store(await tango.map('g', { values: 'log' })),
+  });
+  // @ts-expect-error: its values are no counts
+  forExpressLimit.store(await tango.map<string, string>('h'));
+});

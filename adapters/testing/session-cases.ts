@@ -1,0 +1,185 @@
+/** The sessions of Express and Fastify, whose tests are not on npm. */
+import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { once } from 'node:events';
+import { promisify } from 'node:util';
+import fastifyCookie from '@fastify/cookie';
+import fastifySession from '@fastify/session';
+import express from 'express';
+import expressSession, { type SessionData } from 'express-session';
+import fastify from 'fastify';
+import type { TangoMap } from '../../index.ts';
+import { type SessionStoreOptions, store } from '../express-session.ts';
+import { store as fastifyStore } from '../fastify-session.ts';
+import { type Cases, HOUR_MS, type Setting, serve } from './contract.ts';
+
+type Action = 'count' | 'look' | 'save' | 'reload' | 'regenerate' | 'destroy';
+type Session = { visits?: number } & Record<
+  Exclude<Action, 'count' | 'look'>,
+  (done: () => void) => unknown
+>;
+
+const OPTIONS = {
+  secret: 'a secret of thirty-two characters',
+  saveUninitialized: false,
+  rolling: true,
+  cookie: { maxAge: HOUR_MS, secure: false },
+};
+
+export const sessionCases: Cases = {
+  async 'express-session: a session goes from thread to thread until it ends'(setting) {
+    const views = await setting.maps();
+    const app = express();
+    for (const [i, map] of views.entries()) {
+      const sessions = expressSession({ ...OPTIONS, resave: false, store: store(map) });
+      app.get(`/${i}/:action`, sessions, async (request, response) => {
+        response.send(await act(request, request.params.action as Action));
+      });
+    }
+    using server = await serve(app);
+    await checkLife(setting, views[0], async (thread, action, cookie) => {
+      const response = await fetch(`${server.url}/${thread}/${action}`, { headers: { cookie } });
+      return [await response.text(), response.headers.get('set-cookie')];
+    });
+  },
+
+  async 'fastify-session: a session goes from thread to thread until it ends'(setting) {
+    const views = await setting.maps();
+    const apps = views.map((map) =>
+      fastify()
+        .register(fastifyCookie)
+        .register(fastifySession, { ...OPTIONS, store: fastifyStore(map) })
+        .get<{ Params: { action: Action } }>('/:action', (request) =>
+          act(request, request.params.action),
+        ),
+    );
+    await checkLife(setting, views[0], async (thread, action, cookie) => {
+      const { body, headers } = await apps[thread].inject({
+        url: `/${action}`,
+        headers: { cookie },
+      });
+      return [body, headers['set-cookie']];
+    });
+  },
+
+  async 'express-session: touch neither undoes a save nor revives a session'({ maps }) {
+    const [one, other] = (await maps()).map((map) => promised(map));
+    await one.set('a', sessionOf('new', HOUR_MS));
+    await other.touch('a', sessionOf('old', 2 * HOUR_MS));
+    assert.equal(JSON.stringify(await one.get('a')), JSON.stringify(sessionOf('new', 2 * HOUR_MS)));
+    await one.destroy('a');
+    await other.touch('a', sessionOf('old', HOUR_MS));
+    assert.equal(await one.get('a'), undefined);
+  },
+
+  async 'express-session: a cookie that has expired ends its session'({ maps }) {
+    const sessions = promised((await maps())[0]);
+    for (const call of [sessions.set, sessions.touch]) {
+      await sessions.set('a', sessionOf('ann', HOUR_MS));
+      await call('a', sessionOf('ann', 0));
+      assert.equal(await sessions.get('a'), undefined);
+    }
+  },
+
+  async 'express-session: without an end of the cookie, a session lasts a day or ttlMs'({
+    maps,
+    pass,
+  }) {
+    const [map] = await maps();
+    const sessions = promised(map);
+    await sessions.set('day', sessionOf('ann'));
+    await promised(map, { ttlMs: HOUR_MS }).set('hour', sessionOf('bob'));
+    assert.equal(map.expiresAt('day'), Date.now() + 24 * HOUR_MS);
+    assert.equal(await sessions.length(), 2);
+    pass(HOUR_MS);
+    assert.equal(await sessions.length(), 1);
+    assert.deepEqual(await sessions.all(), { day: sessionOf('ann') });
+    await sessions.clear();
+    assert.deepEqual(await sessions.all(), {});
+  },
+
+  async 'express-session: callbacks run in the async context of their request'({ maps }) {
+    const sessions = store((await maps())[0]);
+    const context = new AsyncLocalStorage<string>();
+    const save = (id: string) =>
+      new Promise((resolve) => sessions.set(id, sessionOf(id), () => resolve(context.getStore())));
+    assert.deepEqual(await Promise.all(['a', 'b'].map((id) => context.run(id, save, id))), [
+      'a',
+      'b',
+    ]);
+    context.disable();
+  },
+
+  async 'express-session, fastify-session: a failure goes to the callback, or is a warning'({
+    tango,
+    maps,
+  }) {
+    const [map] = await maps();
+    await assert.rejects(promised(map).set('a', sessionOf(1n)), /BigInt/);
+    await tango.drop(map.name);
+    await assert.rejects(promisify(fastifyStore(map).get)('a'), { code: 'ERR_DROPPED' });
+    store(map).destroy('a');
+    assert.equal((await once(process, 'warning'))[0].code, 'ERR_DROPPED');
+  },
+};
+
+/** Resolves to the visits that the session has afterwards. */
+async function act(request: { readonly session?: Session }, action: Action): Promise<string> {
+  const session = request.session!;
+  if (action === 'count') session.visits = (session.visits ?? 0) + 1;
+  else if (action !== 'look') await new Promise<void>((resolve) => session[action](resolve));
+  return String(request.session?.visits ?? 0);
+}
+
+/** A browser whose requests go to two threads in turn, and which keeps even a cookie that has expired. */
+async function checkLife(
+  { pass }: Setting,
+  map: TangoMap,
+  request: (thread: number, action: Action, cookie: string) => Promise<[string, unknown]>,
+): Promise<void> {
+  let cookie = '';
+  let requests = 0;
+  const visit = async (...actions: Action[]): Promise<string> => {
+    const bodies: string[] = [];
+    for (const action of actions) {
+      const [body, newCookie] = await request(requests++ % 2, action, cookie);
+      if (newCookie) [cookie] = String(newCookie).split(';');
+      bodies.push(body);
+    }
+    return bodies.join(' ');
+  };
+  assert.deepEqual([await visit('look'), map.size], ['0', 0]);
+  assert.equal(await visit('count', 'count'), '1 2');
+  for (const action of ['look', 'save', 'reload', 'look'] as const) {
+    pass(HOUR_MS / 2 - 1);
+    assert.equal(await visit(action), '2', 'use keeps it alive');
+  }
+  pass(HOUR_MS);
+  assert.deepEqual([...map], []);
+  assert.equal(await visit('look'), '0');
+  for (const end of ['regenerate', 'destroy'] as const) {
+    assert.equal(await visit('count', 'look'), '1 1');
+    const old = cookie;
+    await visit(end);
+    cookie = old;
+    assert.equal(await visit('look'), '0', `the cookie from before ${end}`);
+  }
+}
+
+function sessionOf(user: unknown, leftMs?: number): SessionData & { user: unknown } {
+  const expires = leftMs === undefined ? null : new Date(Date.now() + leftMs);
+  return { cookie: { originalMaxAge: null, expires }, user };
+}
+
+function promised(map: TangoMap, options?: SessionStoreOptions) {
+  const made = store(map, options);
+  return {
+    get: promisify(made.get.bind(made)),
+    set: promisify(made.set.bind(made)),
+    touch: promisify(made.touch.bind(made)),
+    destroy: promisify(made.destroy.bind(made)),
+    all: promisify(made.all.bind(made)),
+    length: promisify(made.length.bind(made)),
+    clear: promisify(made.clear.bind(made)),
+  };
+}

@@ -1,0 +1,17 @@
+/** The suite of keyv 5, on a log with the options in OPEN. Run by ../suites.test.ts. */
+import { createRequire } from 'node:module';
+import suite, { keyvIteratorTests } from '@keyv/test-suite';
+import Keyv from 'keyv';
+import * as vitest from 'vitest';
+
+// Vitest would transform files that are imported from outside node_modules.
+const require = createRequire(import.meta.url);
+const { open } = require('../../../dist/index.js');
+const { store } = require('../../../dist/adapters/cache-manager.js');
+
+const tango = await open(JSON.parse(process.env.OPEN));
+const map = await tango.sortedMap('cache');
+
+suite(vitest, Keyv, () => store(map));
+keyvIteratorTests(vitest, Keyv, () => store(map));
+vitest.afterAll(() => tango.close());
