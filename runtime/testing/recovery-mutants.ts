@@ -193,7 +193,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     what: 'a gateway takes an entry for written that only a lost head had',
     file: 'runtime/cluster/entry-placer',
     edits: [["return new Look(this.#client).at(position) === 'entry';", 'return true;']],
-    seenBy: explored('gateway, 1F 1G, 1 kill', /position=0 has nothing/),
+    seenBy: explored('gateway, 1F 1G, 1 kill', /position=0 is unwritten/),
   },
   {
     what: 'the epoch is checked in a step before the write',

@@ -198,6 +198,10 @@ export class Kernel implements Surroundings {
     this.#stalls.begin(life, durationMs, this.#now);
   }
 
+  resume(life: Life): void {
+    this.#stalls.end(life, this.#now);
+  }
+
   /**
    * Delay becomes constant, nothing more is lost or comes twice, all priorities are equal, no stall
    * or kill is drawn; sleepers wake now.

@@ -48,6 +48,7 @@ export class Stalls {
     life.stalledUntil = Math.max(life.stalledUntil, now + durationMs);
     this.#counts.stalls += 1;
     this.#trace.actor(now, Happening.STALLED, life.self, durationMs);
+    if (life.stalledUntil === Number.POSITIVE_INFINITY) return;
     this.#queue.push(life.stalledUntil, FIRST_TIE, WorldEvent.wake(life));
   }
 

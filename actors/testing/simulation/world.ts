@@ -180,6 +180,20 @@ export class World {
     if (life !== undefined) this.#kernel.stall(life, durationMs);
   }
 
+  /** Ends a stall, which may be one of `Infinity`. */
+  resume(id: ActorId): void {
+    const life = this.#kernel.lives.get(id);
+    if (life !== undefined) this.#kernel.resume(life);
+  }
+
+  /** Runs a script in the middle of the step that is under way. Its actor must not take another one. */
+  meanwhile(script: () => void): void {
+    const { running } = this.#kernel;
+    this.#kernel.running = undefined;
+    script();
+    this.#kernel.running = running;
+  }
+
   /** From here on all is well, so that a test can ask that everything comes to an end. */
   stopFaults(): void {
     this.#kernel.stopFaults();

@@ -14,7 +14,6 @@ import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import { type ActorId, Message, MessageType } from '../../../actors/message.ts';
 import { decodeMessage, encodeMessage, messageWords } from '../../../actors/message-codec.ts';
 import { placeActors, settle } from '../../../actors/placement.ts';
-import { firstProjection } from '../../../actors/projection.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { LogClient } from '../../../runtime/log/log-client.ts';
@@ -23,7 +22,7 @@ import { membershipOf } from '../../../runtime/log/membership.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
 import { readComplete, readPosition } from '../../../runtime/log/read.ts';
 import type { StreamReader } from '../../../runtime/log/stream-reader.ts';
-import { smallBuffers } from '../../../runtime/testing/simulation/small-buffers.ts';
+import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import type { ModelParameters } from './parameters.ts';
 import { type Host, Link, Network, Station, VirtualTime } from './virtual-time.ts';
@@ -59,7 +58,7 @@ export class ModelLog {
     const { replicas, linkMbps, delayUs, clientsPerMachine } = parameters;
     this.parameters = parameters;
     this.network = new Network(this.time, linkMbps, delayUs / 1000);
-    const buffers = smallBuffers({
+    const { buffers, memory } = smallLog({
       storageUnits: units,
       replicas,
       actorThreads: ACTOR_THREADS,
@@ -68,10 +67,7 @@ export class ModelLog {
       chunks: CHUNKS,
       chunkBytes: CHUNK_BYTES,
     });
-    const memory = new LogMemory(buffers);
     this.memory = memory;
-    memory.layoutStore.propose(firstProjection(units, replicas, sequencerActor(0)));
-    memory.sequencer.setBuilt(1);
     settle(memory.homes, placeActors(ACTOR_THREADS, units));
     for (let thread = 0; thread < ACTOR_THREADS; thread++) {
       memory.threads.claim(thread, thread + 1);

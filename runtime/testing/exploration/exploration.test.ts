@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { CONFIGURATIONS, configurationOf, LONG_CONFIGURATIONS } from './configurations.ts';
 import { type Configuration, Explorer } from './explorer.ts';
-import { beginLog, LogParts } from './log-parts.ts';
+import { LogParts } from './log-parts.ts';
 import { Process } from './process.ts';
 
 const { CONFIGURATION, TRACE, EXPLORE } = process.env;
@@ -61,7 +61,7 @@ if (TRACE !== undefined && CONFIGURATION !== undefined) {
 function makeAnew(configuration: Configuration, walk: ReturnType<Explorer['walk']>): void {
   const { replicas, spares = 0, processes } = configuration;
   const parts = new LogParts({ replicas, spares, processes: processes.length });
-  const memory = beginLog(parts);
+  const memory = parts.log;
   configuration.prepare?.(memory);
   const first = memory.threads.count - 1 - processes.length;
   const runs = processes.map((spec, i) => new Process(spec, parts, first + i).begin());

@@ -7,7 +7,7 @@ import type { LogMemory } from '../../../actors/log-memory.ts';
 import { retireChunksOf } from '../../../actors/log-memory.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import { checkEnd, checkPlaces, checkResult, checkStep, checkView } from './invariants.ts';
-import { beginLog, type Contents, LogParts, type MemoryId } from './log-parts.ts';
+import { type Contents, LogParts, type MemoryId } from './log-parts.ts';
 import { type LogView, viewOf } from './log-view.ts';
 import type { ProcessSpec } from './process.ts';
 import { type NodeId, ProcessTree } from './process-tree.ts';
@@ -123,7 +123,7 @@ export class Explorer {
     const { replicas, spares = 0, processes } = configuration;
     this.#configuration = configuration;
     this.#parts = new LogParts({ replicas, spares, processes: processes.length });
-    this.#memory = beginLog(this.#parts);
+    this.#memory = this.#parts.log;
     configuration.prepare?.(this.#memory);
     const { threads } = this.#memory;
     const supervisor = threads.count - 1;

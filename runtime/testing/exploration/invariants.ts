@@ -1,4 +1,6 @@
 /** The invariants, in the words in which a violation is reported. */
+
+import { wrongChain } from '../simulation/log-scan.ts';
 import { completeAt, JUNK, type LogView, UNWRITTEN } from './log-view.ts';
 import type { Result } from './process.ts';
 
@@ -6,18 +8,12 @@ import type { Result } from './process.ts';
 export function checkView(view: LogView): string | undefined {
   const seen = new Map<string, number>();
   for (const [position, { replicas }] of view.positions.entries()) {
-    for (const [i, held] of replicas.entries()) {
-      const above = replicas[i - 1];
-      if (i > 0 && held !== UNWRITTEN && held !== above) {
-        return `replicas disagree: position=${position}, head first: ${replicas.join(' | ')}`;
-      }
-      if (held === UNWRITTEN || held === JUNK || i > 0) continue;
-      const earlier = seen.get(held);
-      if (earlier !== undefined) {
-        return `entry ${held} is at two positions: ${earlier}, ${position}`;
-      }
-      seen.set(held, position);
-    }
+    const wrong = wrongChain(position, replicas);
+    if (wrong !== undefined) return wrong;
+    const [head = UNWRITTEN] = replicas;
+    if (head === UNWRITTEN || head === JUNK) continue;
+    if (seen.has(head)) return `entry ${head} is at two positions: ${seen.get(head)}, ${position}`;
+    seen.set(head, position);
   }
   return undefined;
 }
@@ -30,7 +26,7 @@ export function checkPlaces(
   for (const [position, { replicas }] of view.positions.entries()) {
     const [head] = replicas;
     if (head === UNWRITTEN && position >= view.tail) continue;
-    if (head !== placedAt(position)) return `position=${position} has ${head || 'nothing'}`;
+    if (head !== placedAt(position)) return `position=${position} is ${head}`;
   }
   return undefined;
 }
@@ -46,7 +42,7 @@ export function checkStep(before: LogView, after: LogView): string | undefined {
     const was = completeAt(before, position);
     const is = completeAt(after, position);
     if (was === UNWRITTEN || was === is) continue;
-    return `position=${position} read as ${was}, and now as ${is || 'unwritten'}`;
+    return `position=${position} read as ${was}, and now as ${is}`;
   }
   return undefined;
 }

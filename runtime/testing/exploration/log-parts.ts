@@ -2,31 +2,20 @@
  * The memory of an explored log, in parts: each content that a part ever had has a number, and a
  * memory is a tuple of such numbers. So going back to an earlier memory copies only what differs.
  */
-import { HOMES, homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
-import { type LogBuffers, LogMemory, type LogSizes } from '../../../actors/log-memory.ts';
-import { firstProjection } from '../../../actors/projection.ts';
-import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
-import { countersBytesFor, initializeCounters } from '../../../shared-memory/counters.ts';
-import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
-import { allocateHomeTable } from '../../../shared-memory/home-table.ts';
-import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
-import { allocateThreadTable } from '../../../shared-memory/thread-table.ts';
+import { homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
+import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import {
   FLIGHTS_OFFSET,
   THREAD_RECORD_BYTES,
   THREAD_TABLE_HEADER_BYTES,
 } from '../../../shared-memory/thread-table-layout.ts';
-import { allocateUnit } from '../../../shared-memory/unit-memory.ts';
-import { allocateViewTable } from '../../../shared-memory/view-table.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
-import { allocateRegisters } from '../../../shared-memory/write-once-registers.ts';
+import { smallLog } from '../simulation/small-log.ts';
 
 /** Addresses of a storage unit: more than any configuration grants. */
 export const SLOTS = 16;
-const K = 4;
 const CHUNK_BYTES = 512;
-const EPOCHS_MAX = 24;
-const AREA_BYTES = 16 * 1024;
+const EPOCHS_MAX = 12;
 const STREAMS_MAX = 2;
 
 export interface PartSizes {
@@ -42,6 +31,7 @@ export type Contents = readonly number[];
 
 export class LogParts {
   readonly buffers: LogBuffers;
+  readonly log: LogMemory;
   /** Numbers of the parts behind the units, whose numbers are 0, 1, ... */
   readonly sequencer: number;
   readonly layoutStore: number;
@@ -57,7 +47,8 @@ export class LogParts {
   readonly #ids = new Map<string, MemoryId>();
 
   constructor(sizes: PartSizes) {
-    this.buffers = smallBuffers(sizes);
+    this.buffers = beginLog(sizes);
+    this.log = new LogMemory(this.buffers);
     const { units, sequencer, layoutStore, threads, homes } = this.buffers;
     const all = [...units, sequencer, layoutStore, threads, homes];
     this.sequencer = units.length;
@@ -141,55 +132,24 @@ export class LogParts {
   }
 }
 
-function smallBuffers({ replicas, spares, processes }: PartSizes): LogBuffers {
-  const count = replicas + spares;
-  // A thread per unit and one for the sequencer, each process, and the supervisor.
-  const actorThreads = count + 1;
-  const threads = actorThreads + processes + 1;
-  const unit = {
-    slotCount: SLOTS,
-    chunkBytes: CHUNK_BYTES,
-    chunkCount: processes + 3,
-    headroomChunks: 1,
-    streamHeaderWords: streamHeaderWords(K),
-  };
-  const sizes: LogSizes = {
+/** A log of one chain: each unit and the sequencer at home on its own thread. */
+function beginLog({ replicas, spares, processes }: PartSizes): LogBuffers {
+  const { buffers, memory } = smallLog({
     storageUnits: replicas,
     spareUnits: spares,
     replicas,
-    logBytes: 0,
-    entryBytesMax: CHUNK_BYTES,
-    backpointers: K,
-    actorThreads,
+    actorThreads: replicas + spares + 1,
+    // The last one is the supervisor's.
     attachMax: processes + 1,
-  };
-  const counters = new SharedArrayBuffer(countersBytesFor(THREAD_COUNTERS, 1));
-  initializeCounters(counters, 0, THREAD_COUNTERS, 1);
-  return {
-    sizes,
-    units: Array.from({ length: count }, () => allocateUnit(unit)),
-    sequencer: allocateSequencer({ backpointers: K, streamsMax: STREAMS_MAX, grantsKept: SLOTS }),
-    layoutStore: allocateRegisters(EPOCHS_MAX, AREA_BYTES),
-    threads: allocateThreadTable(threads),
-    homes: allocateHomeTable(HOMES),
-    // No process sends or counts anything.
-    mailboxes: new SharedArrayBuffer(0),
-    counters,
-    views: allocateViewTable(threads),
-    verdicts: new SharedArrayBuffer(0),
-  };
-}
-
-/** A log of one chain in its first epoch: each unit and the sequencer at home on its own thread. */
-export function beginLog({ buffers }: LogParts): LogMemory {
-  const memory = new LogMemory(buffers);
-  const { threads, homes, layoutStore } = memory;
-  const { storageUnits, replicas } = buffers.sizes;
+    slots: SLOTS,
+    chunks: processes + 4,
+    chunkBytes: CHUNK_BYTES,
+    epochsMax: EPOCHS_MAX,
+    streamsMax: STREAMS_MAX,
+  });
+  const { threads, homes, unitCount } = memory;
   for (let thread = 0; thread < threads.count; thread++) threads.claim(thread, thread + 1);
-  for (let unit = 0; unit < memory.unitCount; unit++)
-    homes.move(homeIndexOf(unitActor(unit)), unit);
-  homes.move(homeIndexOf(sequencerActor(0)), memory.unitCount);
-  layoutStore.propose(firstProjection(storageUnits, replicas, sequencerActor(0)));
-  memory.sequencer.setBuilt(1);
-  return memory;
+  for (let unit = 0; unit < unitCount; unit++) homes.move(homeIndexOf(unitActor(unit)), unit);
+  homes.move(homeIndexOf(sequencerActor(0)), unitCount);
+  return buffers;
 }

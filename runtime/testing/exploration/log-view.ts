@@ -2,12 +2,10 @@
 import { LatestProjection } from '../../../actors/layout-store.ts';
 import { type LogMemory, tailOf } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import { streamOfHeader } from '../../../shared-memory/stream-header.ts';
-import { copyEntry } from '../../log/log-entry.ts';
+import { heldAt, knownPositions } from '../simulation/log-scan.ts';
 import { SLOTS } from './log-parts.ts';
 
-export const UNWRITTEN = '';
+export const UNWRITTEN = 'unwritten';
 export const JUNK = 'junk';
 
 /** A position as the latest projection says. */
@@ -46,7 +44,7 @@ export function viewOf(memory: LogMemory): LogView {
     positions: Array.from({ length: SLOTS }, (_, position) => positionOf(memory, map, position)),
     lockOwner: sequencer.lockOwner(),
     serves: sequencer.serves(map.epoch),
-    stream: streamOf(memory),
+    stream: knownPositions(memory, 1),
   };
 }
 
@@ -54,28 +52,12 @@ function positionOf(memory: LogMemory, map: ProjectionMap, position: number): Po
   const address = map.addressOf(position);
   let streams: readonly number[] = [];
   const replicas = map.chainOf(position).map((unit) => {
-    const { reader } = memory.unit(unit);
-    const outcome = reader.locate(address, position);
-    if (outcome === SlotOutcome.JUNK) return JUNK;
-    if (outcome === SlotOutcome.TRIMMED) return 'trimmed';
-    if (outcome !== SlotOutcome.WRITTEN) return UNWRITTEN;
-    streams = [];
-    for (let i = 0; i < reader.streamCount; i++) {
-      streams = [...streams, streamOfHeader(reader.words, reader.streamHeader(i))];
-    }
-    const entry = copyEntry(reader, address, position);
-    return entry === undefined ? 'torn' : identityOf(entry.writer.thread, entry.writer.sequence);
+    const held = heldAt(memory, unit, address, position);
+    if (typeof held === 'string') return held;
+    streams = held.streams;
+    return identityOf(held.writer.thread, held.writer.sequence);
   });
   return { replicas, streams };
-}
-
-function streamOf({ sequencer }: LogMemory): readonly number[] {
-  const record = sequencer.findStream(1, false);
-  if (record < 0) return [];
-  const positions = Array.from({ length: sequencer.backpointers }, (_, i) =>
-    sequencer.streamPosition(record, i),
-  );
-  return positions.filter((position) => position >= 0);
 }
 
 /** What every reader gets at a position now; UNWRITTEN while that is not decided. */

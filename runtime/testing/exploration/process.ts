@@ -1,19 +1,13 @@
-/**
- * A process of an explored log: a production client over the direct link that has one thing to do.
- * It makes one step at a time: the access it waits for, and on to the next one.
- */
-import type { ActorContext } from '../../../actors/actor.ts';
-import { clientActor, isUnitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
-import { Message, MessageType } from '../../../actors/message.ts';
+import { isUnitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
+import { type Message, MessageType } from '../../../actors/message.ts';
 import { OneSided } from '../../../actors/one-sided.ts';
 import { SEQUENCER_BUSY, SequencerSteps } from '../../../actors/sequencer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import type { ClientTimes, LinkKind } from '../../log/client-options.ts';
-import { LogClient } from '../../log/log-client.ts';
-import { membershipOf } from '../../log/membership.ts';
-import { repair } from '../../recovery/repair.ts';
+import type { LogClient } from '../../log/log-client.ts';
 import { type LogParts, SLOTS } from './log-parts.ts';
+import { PacedClient } from './paced-client.ts';
 import { RecordedMemory, Recorder } from './recording.ts';
 
 /** What a process has learnt that others may rely on. */
@@ -50,9 +44,6 @@ const TIMES: ClientTimes = {
   takeoverMs: 100,
   sessionTimeoutMs: 1000,
 };
-/** Timers of the client (log-client.ts): requests to be repeated, and from 16 on pauses. */
-const TIMER_REQUESTS = 1;
-const FIRST_PAUSE_TIMER = 16;
 
 export class Process {
   readonly spec: ProcessSpec;
@@ -76,77 +67,47 @@ export class Process {
   }
 }
 
-/** What a process waits for: a timer, or a message to be served or to be received. */
-type Pending =
-  | { readonly kind: 'timer'; readonly timer: number; readonly delayMs: number }
-  | { readonly kind: 'request' | 'reply'; readonly message: Message };
-
 /** One life of a process, as far as it has come. */
-export class ProcessRun implements ActorContext {
-  readonly self: number;
+export class ProcessRun {
   readonly results: Result[] = [];
   /** The step taken last, in words: the request and its answer. */
   words = '';
   /** The last request, without the answer. */
   request = '';
-  #pending: Pending | undefined;
   #nowMs = 0;
   #steps = 0;
   readonly #process: Process;
-  readonly #client: LogClient;
+  readonly #paced: PacedClient;
 
   constructor(process: Process) {
     const { memory, thread, incarnation, spec } = process;
     this.#process = process;
-    this.self = clientActor(thread);
-    this.#client = new LogClient({
-      memory,
-      incarnation,
-      times: TIMES,
-      flight: new Flight(memory.raw.threads, thread),
-      link: spec.link ?? 'direct',
-      membership: membershipOf(memory),
-      repair,
-      paced: true,
-    });
+    const flight = new Flight(memory.raw.threads, thread);
+    const parts = { memory, incarnation, times: TIMES, flight, link: spec.link ?? 'direct' };
+    this.#paced = new PacedClient(thread, parts, () => this.#nowMs);
     this.#serveHere();
-    this.#client.start(this);
-    this.#inFlight(() => spec.begin(this.#client, (result) => this.results.push(result)));
+    this.#inFlight(() => spec.begin(this.#paced.client, (result) => this.results.push(result)));
   }
 
   /** 'call': about to touch the memory. 'pause': waits for others. */
   get state(): 'call' | 'pause' | 'ended' {
-    const pending = this.#pending;
-    if (pending === undefined) return 'ended';
-    return pending.kind === 'timer' && pending.timer >= FIRST_PAUSE_TIMER ? 'pause' : 'call';
+    const [next] = this.#paced.pending;
+    if (next === undefined) return 'ended';
+    return next.kind === 'pause' ? 'pause' : 'call';
   }
 
   /** Whether it waits for something that may take others too long. */
   get isWaiting(): boolean {
-    const pending = this.#pending;
-    return this.state === 'pause' && pending?.kind === 'timer' && pending.delayMs > 0;
+    return this.state === 'pause' && this.#paced.pending[0].atMs > this.#nowMs;
   }
 
   /** `over`: after a time that is too long for it. */
   step(over: boolean): void {
-    const pending = this.#pending;
-    assert(pending !== undefined, 'only a process that has not ended makes a step');
-    this.#pending = undefined;
     this.request = '';
     this.words = over ? 'has waited for too long' : 'looks again';
     if (over) this.#nowMs += OVER_MS;
-    this.#inFlight(() => this.#take(pending));
-  }
-
-  #take(pending: Pending): void {
-    if (pending.kind === 'timer') return this.#client.onTimer(pending.timer);
-    if (pending.kind === 'reply') {
-      this.words = 'receives the answer';
-      return this.#client.receive(pending.message);
-    }
-    const message = new Message();
-    this.#client.oneSided.serve(pending.message, message);
-    this.#pending = { kind: 'reply', message };
+    if (this.#paced.pending[0].kind === 'reply') this.words = 'receives the answer';
+    this.#inFlight(() => this.#paced.step());
   }
 
   /** Every step is a flight of its own. */
@@ -155,9 +116,10 @@ export class ProcessRun implements ActorContext {
     parts.setFlights(thread, ++this.#steps);
     try {
       body();
+      assert(this.#paced.pending.length <= 1, 'a process waits for one thing');
     } catch (error) {
       // An invariant of the production code that does not hold.
-      this.#pending = undefined;
+      this.#paced.pending.length = 0;
       this.results.push({ kind: 'failed', position: -1, what: String(error) });
     }
     parts.setFlights(thread, 0);
@@ -179,37 +141,8 @@ export class ProcessRun implements ActorContext {
       recorder.note([outcome, position, value, ...extra.subarray(0, extraCount)]);
       this.words = `${this.request}: ${wordsOfReply(request, reply)}`;
     };
-    Object.defineProperty(this.#client, 'oneSided', { value: inner });
+    Object.defineProperty(this.#paced.client, 'oneSided', { value: inner });
   }
-
-  now(): number {
-    return this.#nowMs;
-  }
-
-  random(): number {
-    return 0;
-  }
-
-  send(message: Message): void {
-    // No process is told about garbage.
-    if (message.type === MessageType.UNIT_RECLAIM) return;
-    assert(this.#pending === undefined, 'a process waits for one thing');
-    this.#pending = { kind: 'request', message: copyOf(message) };
-  }
-
-  after(delayMs: number, timer: number): void {
-    // No message is lost.
-    if (timer === TIMER_REQUESTS) return;
-    assert(this.#pending === undefined, 'a process waits for one thing');
-    this.#pending = { kind: 'timer', timer, delayMs };
-  }
-}
-
-function copyOf(message: Message): Message {
-  const { extra, ...rest } = message;
-  const copy = Object.assign(new Message(), rest);
-  copy.extra.set(extra);
-  return copy;
 }
 
 const TYPE_NAMES = new Map<number, string>(

@@ -23,7 +23,7 @@ import { allocateThreadTable, ThreadTable } from '../../../shared-memory/thread-
 import { allocateUnit, UnitMemory } from '../../../shared-memory/unit-memory.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import { DEFAULT_TIMES } from '../../log/client-options.ts';
-import type { LogEntry, Position } from '../../log/log-entry.ts';
+import type { Position } from '../../log/log-entry.ts';
 import { type Answer, call, type Procedure } from '../../log/procedure.ts';
 import { readPosition } from '../../log/read.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';
@@ -34,12 +34,12 @@ import {
   type SimulatedLogOptions,
 } from '../simulation/simulated-log.ts';
 import { Observer } from '../simulation/simulated-observer.ts';
+import { ANNE, BERTA, CARLA, textOf } from './scripted-log.ts';
 
 const corfu = suite('CORFU paper');
 
 const { OK, WRITTEN, JUNK, TRIMMED, SEALED } = SlotOutcome;
 const { UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX, UNIT_SEAL } = MessageType;
-const [ANNE, BERTA, CARLA] = [0, 1, 2];
 const LONG_MS = 200;
 
 function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
@@ -94,10 +94,6 @@ function stoppedAppend(
 }
 
 const headHolds = (log: SimulatedLog, position = 0) => log.at(position)[0] !== 'unwritten';
-
-function textOf(entry: LogEntry): string {
-  return entry.kind === 'data' ? new TextDecoder().decode(entry.payload) : entry.kind;
-}
 
 /** Grants what `choose` says instead of what is right; knows no streams. */
 class LyingSequencer implements Actor {

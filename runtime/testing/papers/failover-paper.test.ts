@@ -23,9 +23,9 @@ import { repair } from '../../recovery/repair.ts';
 import { restore } from '../../recovery/restore.ts';
 import { SEQUENCER, SimulatedLog, type SimulatedLogOptions } from '../simulation/simulated-log.ts';
 import { StreamPlayer } from '../simulation/stream-player.ts';
+import { ANNE, BERTA, CARLA, textOf } from './scripted-log.ts';
 
 const paper = suite('failover paper');
-const [ANNE, BERTA, CARLA] = [0, 1, 2];
 const { OK, SEALED, UNWRITTEN } = SlotOutcome;
 
 function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
@@ -39,10 +39,6 @@ const read = (log: SimulatedLog, client: number, position: Position): LogEntry =
   log.ran(client, (one) => readPosition(one, position));
 const changed = (log: SimulatedLog, change: ProjectionChange, client = BERTA) =>
   log.ran(client, (one) => changeAsAsked(one, change));
-
-function textOf(entry: LogEntry): string {
-  return entry.kind === 'data' ? new TextDecoder().decode(entry.payload) : entry.kind;
-}
 
 /** What every position below the tail holds. */
 function allOf(log: SimulatedLog): string[] {

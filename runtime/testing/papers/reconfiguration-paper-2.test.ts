@@ -12,41 +12,33 @@ import { TOKEN_EPOCH_WORD } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
-import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { type Answer, call, type Procedure } from '../../log/procedure.ts';
 import { readComplete } from '../../log/read.ts';
 import { StreamReader } from '../../log/stream-reader.ts';
 import { repair } from '../../recovery/repair.ts';
 import { checkpointStreams } from '../../recovery/stream-checkpointer.ts';
-import { once, SteppedLog, type SteppedLogOptions, textOf } from './stepped-log.ts';
+import {
+  ANNE,
+  BERTA,
+  bothLinksOf,
+  CARLA,
+  once,
+  ScriptedLog,
+  takeToken,
+  textOf,
+} from './scripted-log.ts';
 
 const sequencers = suite('sequencers of the CORFU and Tango papers');
 
-const [ANNE, BERTA, CARLA] = [0, 1, 2];
 const [RED, BLUE] = [7, 8];
 const { SEQUENCER_NEXT, SEQUENCER_TAILS, UNIT_WRITE, UNIT_FILL } = MessageType;
 const REPLACE = once({ sequencer: 'replace' });
 
-function onBothLinks(
-  name: string,
-  options: SteppedLogOptions,
-  body: (make: () => SteppedLog) => void,
-): void {
-  for (const link of ['direct', 'mailbox'] as const) {
-    sequencers(`${name} (${link})`, () =>
-      body(() => new SteppedLog({ clients: 3, ...options, link })),
-    );
-  }
-}
+const onBothLinks = bothLinksOf(sequencers);
 
 function* ask(to: number, type: MessageType, epoch: number, rest = {}): Procedure<Answer> {
   return yield* call({ to, type, epoch, ...rest });
-}
-
-/** Takes a token and writes nothing. */
-function* takeToken({ map }: LogClient): Procedure<Position> {
-  return (yield* ask(map.sequencer, SEQUENCER_NEXT, map.epoch)).position;
 }
 
 /** True once it was asked so often. */
@@ -56,7 +48,7 @@ function stepsOf(count: number): () => boolean {
 }
 
 /** The texts of a stream, as a reader that begins now is given them. */
-function played(log: SteppedLog, client: number, stream: number): string[] {
+function played(log: ScriptedLog, client: number, stream: number): string[] {
   return log.ran(client, function* (one): Procedure<string[]> {
     const reader = new StreamReader(one, stream);
     yield* reader.sync();
@@ -72,7 +64,7 @@ function played(log: SteppedLog, client: number, stream: number): string[] {
 // protocol.md#token
 onBothLinks(
   'a new sequencer starts above every written head, though the counter is lost',
-  { storageUnits: 4 },
+  { chains: 2 },
   (make) => {
     for (const dies of [false, true]) {
       const log = make();
@@ -84,20 +76,20 @@ onBothLinks(
       log.appended(BERTA, 'entry 6', [BLUE]);
       // On the head of the other chain alone.
       const half = log.stoppedAppend(ANNE, 'half', 1, [RED]);
-      assert.equal(log.at(7), ['half', 'unwritten']);
-      log.kill(log.homeOf(log.map.sequencer));
-      if (dies) log.kill(log.clientThreads[ANNE]);
+      assert.equal(log.textsAt(7), ['half', 'unwritten']);
+      log.killHostOf(log.map().sequencer);
+      if (dies) log.killClient(ANNE);
       log.memory.sequencer.setTail(0);
       log.ran(BERTA, repair);
       assert.is(log.memory.sequencer.tail(), 8);
       assert.equal(
-        [log.at(5), log.at(7)],
+        [log.textsAt(5), log.textsAt(7)],
         [
           ['junk', 'junk'],
           ['half', 'half'],
         ],
       );
-      log.clientThreads[ANNE].stopped = false;
+      log.resume(ANNE);
       if (!dies) assert.is(log.value(half), 7);
       assert.is(log.appended(CARLA, 'entry 8', [RED, BLUE]), 8);
       for (const [position, text] of done) assert.is(log.read(CARLA, position), text);
@@ -113,7 +105,7 @@ onBothLinks(
 onBothLinks('the tail is above all that is written while a new sequencer is built', {}, (make) => {
   const log = make();
   for (let i = 0; i < 5; i++) log.appended(ANNE, `entry ${i}`);
-  log.kill(log.homeOf(log.map.sequencer));
+  log.killHostOf(log.map().sequencer);
   const { sequencer } = log.memory;
   sequencer.setTail(0);
   // A thread is in the critical section: nothing can be installed yet.
@@ -125,7 +117,7 @@ onBothLinks('the tail is above all that is written while a new sequencer is buil
   assert.is(log.clients[CARLA].tail(), 5);
   assert.is(log.read(CARLA, 4), 'entry 4');
   sequencer.unlock();
-  log.clientThreads[BERTA].stopped = false;
+  log.resume(BERTA);
   log.value(repaired);
   assert.is(log.appended(ANNE, 'entry 5'), 5);
 });
@@ -135,7 +127,7 @@ for (const tokens of [1, 4]) {
   sequencers(
     `a checkpoint that knows ${tokens} tokens of the dead leads to all before them`,
     () => {
-      const log = new SteppedLog({ clients: 3 });
+      const log = new ScriptedLog();
       const { sequencer } = log.memory;
       const texts = Array.from({ length: 10 }, (_, i) => `entry ${i}`);
       for (const text of texts) log.appended(ANNE, text, [RED]);
@@ -147,8 +139,8 @@ for (const tokens of [1, 4]) {
       sequencer.unlock();
       for (let i = 0; i < tokens; i++) log.append(BERTA, 'never', [RED]);
       log.stepUntil(BERTA, () => sequencer.tail() === base + tokens);
-      log.kill(log.clientThreads[BERTA]);
-      log.clientThreads[CARLA].stopped = false;
+      log.killClient(BERTA);
+      log.resume(CARLA);
       log.end(checkpoint);
       for (let i = 0; i < tokens; i++) log.ran(ANNE, (client) => fillPosition(client, base + i));
       assert.equal(played(log, ANNE, RED), texts, 'before the failover');
@@ -170,7 +162,7 @@ onBothLinks('what an old sequencer has answered is worth nothing', {}, (make) =>
   // Anne's token, and Carla's view of a stream, were answered; neither has taken a step since.
   const append = log.append(ANNE, 'late', [RED]);
   log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 4);
-  log.clientThreads[CARLA].stopped = true;
+  log.stop(CARLA);
   log.ran(BERTA, REPLACE);
   assert.is(log.appended(BERTA, 'complete', [RED]), 4);
 
@@ -178,7 +170,7 @@ onBothLinks('what an old sequencer has answered is worth nothing', {}, (make) =>
   assert.equal([anne.map.epoch, carla.map.epoch], [1, 1]);
   assert.is(carla.tail(), 5, 'no stale linearizable tail');
   assert.is(textOf(readComplete(carla, 4)), 'complete');
-  log.clientThreads[CARLA].stopped = false;
+  log.resume(CARLA);
   for (const type of [SEQUENCER_NEXT, SEQUENCER_TAILS]) {
     const old = log.ran(CARLA, () => ask(sequencerActor(0), type, 1, { extra: [RED] }));
     assert.is(old.outcome, SlotOutcome.SEALED);
@@ -194,21 +186,21 @@ onBothLinks('what an old sequencer has answered is worth nothing', {}, (make) =>
       SlotOutcome.SEALED,
     );
   }
-  log.clientThreads[ANNE].stopped = false;
+  log.resume(ANNE);
   assert.is(log.value(append), 5);
   assert.equal(played(log, CARLA, RED), ['entry 0', 'entry 1', 'entry 2', 'complete', 'late']);
 });
 
 // protocol.md#token
 sequencers('an old answer to a sync is asked for again', () => {
-  const log = new SteppedLog({ clients: 3, link: 'mailbox' });
+  const log = new ScriptedLog({ links: ['mailbox'] });
   log.appended(BERTA, 'entry 0', [RED]);
   const reader = new StreamReader(log.clients[CARLA], RED);
   const sync = log.run(CARLA, () => reader.sync());
-  log.clientThreads[CARLA].stopped = true;
+  log.stop(CARLA);
   log.ran(BERTA, REPLACE);
   assert.is(log.appended(BERTA, 'entry 1', [RED]), 1);
-  log.clientThreads[CARLA].stopped = false;
+  log.resume(CARLA);
   assert.ok(log.value(sync) >= 0);
   assert.equal(played(log, CARLA, RED), ['entry 0', 'entry 1']);
 });
@@ -216,23 +208,23 @@ sequencers('an old answer to a sync is asked for again', () => {
 // protocol.md#token, #sequencer-build
 onBothLinks(
   'a token of an earlier epoch is void: new token, new headers, and junk',
-  { spareUnits: 1 },
+  { spares: 1 },
   (make) => {
     for (const change of [{ sequencer: 'replace' }, { lost: new Set([1]) }] as const) {
       const log = make();
       log.appended(BERTA, 'first', [RED]);
       const append = log.append(ANNE, 'late', [RED]);
       log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 2);
-      assert.equal(log.at(1), ['unwritten', 'unwritten']);
+      assert.equal(log.textsAt(1), ['unwritten', 'unwritten']);
       log.ran(BERTA, once(change));
       log.appended(BERTA, 'second', [RED]);
-      log.clientThreads[ANNE].stopped = false;
+      log.resume(ANNE);
       assert.is(log.value(append), 3);
       assert.is(log.read(CARLA, 1), 'junk');
       assert.equal(played(log, CARLA, RED), ['first', 'second', 'late']);
-      assert.is(new Set(log.at(1)).size, 1);
-      const { reader } = log.memory.unit(log.map.chainOf(3)[0]);
-      reader.locate(log.map.addressOf(3), 3);
+      assert.is(new Set(log.textsAt(1)).size, 1);
+      const { reader } = log.memory.unit(log.map().chainOf(3)[0]);
+      reader.locate(log.map().addressOf(3), 3);
       const token = reader.entryOffset / WORD_BYTES + TOKEN_EPOCH_WORD;
       assert.is(reader.words[token], 2, 'headers of the new epoch');
     }
@@ -255,7 +247,7 @@ onBothLinks('a void token is not used though its position is granted again', {},
     log.memory.sequencer.setTail(0);
     log.ran(BERTA, REPLACE);
     assert.is(log.memory.sequencer.tail(), position);
-    log.clientThreads[ANNE].stopped = false;
+    log.resume(ANNE);
     assert.is(log.value(append), position);
     assert.is(log.appended(BERTA, 'second', [BLUE]), position + 1);
     assert.equal(played(log, CARLA, RED), ['first', 'late']);
@@ -266,10 +258,10 @@ onBothLinks('a void token is not used though its position is granted again', {},
 // protocol.md#token
 onBothLinks(
   'without a sequencer appends probe, are linearizable, and streams are refused',
-  { sequencer: false, storageUnits: 4 },
+  { hasSequencer: false, chains: 2 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
-      const log = make();
+      const log = make(seed);
       const random = new Random(seed);
       const done = new Map<Position, string>();
       for (let round = 0; round < 4; round++) {
@@ -279,7 +271,7 @@ onBothLinks(
           append: log.append(client, `${round}.${i}`),
           text: `${round}.${i}`,
         }));
-        log.shuffleUntil(random, () => appends.every(({ append }) => append.outcome !== undefined));
+        log.goOnUntil(() => appends.every(({ append }) => append.outcome !== undefined));
         for (const { append, text } of appends) {
           const position = log.value(append);
           assert.ok(position >= floor, `seed ${seed}: below an append that had returned`);
@@ -307,12 +299,12 @@ onBothLinks(
 // protocol.md#token
 onBothLinks(
   'the counter does not go back although everything is trimmed',
-  { storageUnits: 4, spareUnits: 2 },
+  { chains: 2, spares: 2 },
   (make) => {
     const trims = {
-      prefix: (log: SteppedLog, tail: Position) =>
+      prefix: (log: ScriptedLog, tail: Position) =>
         log.ran(ANNE, (client) => trimPrefix(client, tail)),
-      'one by one': (log: SteppedLog, tail: Position) => {
+      'one by one': (log: ScriptedLog, tail: Position) => {
         for (let i = 0; i < tail; i++) log.ran(ANNE, (client) => trimPosition(client, i));
       },
     };
@@ -323,7 +315,7 @@ onBothLinks(
         // Then nothing was written in the active range.
         if (isSplit) log.ran(BERTA, once({ add: 2 }));
         trim(log, 9);
-        log.kill(log.homeOf(log.map.sequencer));
+        log.killHostOf(log.map().sequencer);
         log.memory.sequencer.setTail(0);
         log.ran(BERTA, repair);
         assert.is(log.memory.sequencer.tail(), 9, `${how}, split: ${isSplit}`);
@@ -342,15 +334,15 @@ onBothLinks('a sequencer refuses until its stream state is built', {}, (make) =>
     // A hole that the builder has to decide, one request after the other.
     log.ran(BERTA, takeToken);
     const built = log.run(BERTA, REPLACE);
-    log.stepUntil(BERTA, () => log.map.epoch === 2);
+    log.stepUntil(BERTA, () => log.map().epoch === 2);
     const { sequencer } = log.memory;
     assert.equal([sequencer.builtEpoch(), sequencer.requiredBuild()], [1, 2]);
     for (const type of [SEQUENCER_NEXT, SEQUENCER_TAILS]) {
-      const early = log.ran(CARLA, () => ask(log.map.sequencer, type, 2, { extra: [RED] }));
+      const early = log.ran(CARLA, () => ask(log.map().sequencer, type, 2, { extra: [RED] }));
       assert.is(early.outcome, SEQUENCER_BUSY);
     }
-    if (dies) log.kill(log.clientThreads[BERTA]);
-    log.clientThreads[BERTA].stopped = false;
+    if (dies) log.killClient(BERTA);
+    log.resume(BERTA);
     assert.is(log.appended(CARLA, 'entry 2', [RED]), 2);
     if (!dies) log.value(built);
     assert.ok(sequencer.builtEpoch() >= 2);
@@ -363,21 +355,21 @@ onBothLinks('a write in flight during the seal is below the new tail', {}, (make
   for (const dies of [false, true]) {
     const log = make();
     const { slots } = log.memory.unit(0);
-    const anne = log.clientThreads[ANNE];
-    anne.stopped = true;
+    const anne = log.threadOf(ANNE);
+    log.stop(ANNE);
     anne.flight.enter();
     assert.is(slots.sealedEpoch(), 0);
     const replaced = log.run(BERTA, REPLACE);
     let taken = 0;
     log.goOnUntil(() => taken++ === 100);
     assert.is(slots.sealedEpoch(), 1);
-    assert.is(log.map.epoch, 1);
+    assert.is(log.map().epoch, 1);
     assert.is(slots.tryJunk(5), SlotOutcome.OK);
-    if (dies) log.kill(anne);
+    if (dies) log.killClient(ANNE);
     else anne.flight.leave();
     assert.is(log.value(replaced).epoch, 2);
     assert.is(log.appended(CARLA, 'after'), 6);
-    assert.equal(log.at(5), ['junk', 'junk']);
+    assert.equal(log.textsAt(5), ['junk', 'junk']);
   }
 });
 
@@ -386,14 +378,14 @@ onBothLinks('a thread that dies as the sequencer is replaced with all it left', 
   const log = make();
   log.appended(BERTA, 'entry 0', [RED]);
   const { sequencer } = log.memory;
-  const dead = log.clientThreads[ANNE];
+  const dead = log.threadOf(ANNE);
   // It has linked position 1 into the stream, and dies before it moves the counter on.
   assert.ok(sequencer.tryLock(dead.incarnation));
   sequencer.pushStreamPosition(sequencer.findStream(RED, false), 1);
-  log.kill(dead);
+  log.killClient(ANNE);
   assert.is(log.appended(CARLA, 'entry 1', [RED]), 1);
   assert.is(sequencer.lockOwner(), 0);
-  assert.ok(log.map.epoch > 1);
+  assert.ok(log.map().epoch > 1);
   assert.equal(played(log, BERTA, RED), ['entry 0', 'entry 1']);
 });
 

@@ -5,12 +5,10 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type UnitId, unitActor } from '../../../actors/actor-ids.ts';
-import { retireChunksOf } from '../../../actors/log-memory.ts';
 import { MessageType } from '../../../actors/message.ts';
 import { joined, type Rebuild, rebuildOf, withoutUnits } from '../../../actors/next-projection.ts';
 import { type Projection, ProjectionMap } from '../../../actors/projection.ts';
 import type { TangoErrorCode } from '../../../actors/tango-error.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -21,35 +19,27 @@ import { rebuildOne } from '../../recovery/rebuild.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
 import type { Operation, Outcome } from '../simulation/simulated-log.ts';
-import { once, SteppedLog, type SteppedLogOptions, textOf } from './stepped-log.ts';
+import {
+  ANNE,
+  BERTA,
+  bothLinksOf,
+  CARLA,
+  once,
+  ScriptedLog,
+  takeToken,
+  textOf,
+} from './scripted-log.ts';
 
 const reconfiguration = suite('reconfiguration of the CORFU paper');
 
-const [ANNE, BERTA, CARLA] = [0, 1, 2];
 const K = 1000;
-const LINKS = ['direct', 'mailbox'] as const;
 
-/** The case for clients that take every step themselves, and for clients that send messages. */
-function onBothLinks(
-  name: string,
-  options: SteppedLogOptions,
-  body: (make: () => SteppedLog) => void,
-): void {
-  for (const link of LINKS) {
-    reconfiguration(`${name} (${link})`, () => body(() => new SteppedLog({ ...options, link })));
-  }
-}
+const onBothLinks = bothLinksOf(reconfiguration);
 
 function lose(...units: UnitId[]): (client: LogClient) => Procedure<Projection> {
   const lost = new Set(units);
   return (client) =>
     reconfigure(client, ({ map }) => (units.some((u) => map.has(u)) ? { lost } : undefined));
-}
-
-/** Takes a token and writes nothing. */
-function* takeToken({ map }: LogClient): Procedure<Position> {
-  const request = { to: map.sequencer, type: MessageType.SEQUENCER_NEXT, epoch: map.epoch };
-  return (yield* call(request)).position;
 }
 
 function count(texts: readonly string[], text: string): number {
@@ -59,7 +49,7 @@ function count(texts: readonly string[], text: string): number {
 // protocol.md#chain-order, #reconfigure
 onBothLinks(
   'a value on a head that crashes may vanish, and no reader ever returned it',
-  { spareUnits: 1, clients: 3 },
+  { spares: 1 },
   (make) => {
     for (const writerDies of [false, true]) {
       const log = make();
@@ -69,8 +59,8 @@ onBothLinks(
         seen.add(textOf(readComplete(log.clients[CARLA], 0)));
       };
       look();
-      log.kill(log.homeOf(unitActor(0)));
-      if (writerDies) log.kill(log.clientThreads[ANNE]);
+      log.killHostOf(unitActor(0));
+      if (writerDies) log.killClient(ANNE);
       const repaired = log.run(BERTA, repair);
       const found = log.run(CARLA, (client) => readPosition(client, 0));
       log.goOnUntil(() => {
@@ -79,11 +69,11 @@ onBothLinks(
       });
       assert.equal([...seen], ['undecided', 'junk']);
       assert.is(textOf(log.value(found)), 'junk');
-      assert.equal(log.map.chainOf(0), [1]);
-      log.clientThreads[ANNE].stopped = false;
+      assert.equal(log.map().chainOf(0), [1]);
+      log.resume(ANNE);
       if (!writerDies) assert.is(log.value(append), 1);
       assert.is(count(log.texts(BERTA), 'on the head'), writerDies ? 0 : 1);
-      assert.equal(log.at(0), ['junk']);
+      assert.equal(log.textsAt(0), ['junk']);
     }
   },
 );
@@ -91,18 +81,18 @@ onBothLinks(
 // protocol.md#chain-order, #full-copy
 onBothLinks(
   'a value that only the crashed tail lacks is kept, and its writer reports it, once',
-  { storageUnits: 3, replicas: 3, clients: 2 },
+  { replicas: 3, clients: 2 },
   (make) => {
     for (const replicas of [1, 2]) {
       const log = make();
       log.appended(BERTA, 'before');
       const append = log.stoppedAppend(ANNE, 'kept', replicas);
-      log.kill(log.homeOf(unitActor(2)));
+      log.killHostOf(unitActor(2));
       log.ran(BERTA, repair);
-      assert.equal(log.map.chainOf(1), [0, 1]);
-      log.clientThreads[ANNE].stopped = false;
+      assert.equal(log.map().chainOf(1), [0, 1]);
+      log.resume(ANNE);
       assert.is(log.value(append), 1);
-      assert.equal(log.at(1), ['kept', 'kept']);
+      assert.equal(log.textsAt(1), ['kept', 'kept']);
       assert.equal(log.texts(BERTA), ['before', 'kept']);
     }
   },
@@ -111,10 +101,10 @@ onBothLinks(
 // protocol.md#reconfigure
 onBothLinks(
   'of many that reconfigure at once one wins an epoch, and all use its projection',
-  { storageUnits: 4, spareUnits: 4, clients: 4 },
+  { chains: 2, spares: 4, clients: 4 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
-      const log = make();
+      const log = make(seed);
       log.appended(ANNE, 'before');
       const { layoutStore } = log.memory;
       const written: number[] = [];
@@ -128,7 +118,7 @@ onBothLinks(
       changes.push(once({ sequencer: 'replace' }), once({ add: 2 }));
       const operations = changes.map((change, client) => log.run(client, change));
       const registers = new Map<number, string>();
-      log.shuffleUntil(new Random(seed), () => {
+      log.goOnUntil(() => {
         for (const epoch of written) {
           const text = JSON.stringify(layoutStore.read(epoch));
           assert.is(registers.get(epoch) ?? text, text, `seed ${seed}: a register was rewritten`);
@@ -152,19 +142,19 @@ onBothLinks(
 // protocol.md#reconfigure
 onBothLinks(
   'a loser with another goal plans anew from the projection that won',
-  { storageUnits: 4, spareUnits: 4, clients: 3 },
+  { chains: 2, spares: 4 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
-      const log = make();
+      const log = make(seed);
       const operations = [
         log.run(ANNE, lose(1)),
         log.run(BERTA, lose(3)),
         log.run(CARLA, (client) => reconfigure(client, () => ({ add: 2 }))),
       ];
       const isOver = (): boolean => operations.every(({ outcome }) => outcome !== undefined);
-      log.shuffleUntil(new Random(seed), isOver);
+      log.goOnUntil(isOver);
       for (const operation of operations) log.value(operation);
-      const { map } = log;
+      const map = log.map();
       assert.is(map.epoch, 4, `seed ${seed}`);
       assert.not(map.has(1));
       assert.not(map.has(3));
@@ -177,7 +167,7 @@ onBothLinks(
 // protocol.md#reconfigure
 onBothLinks(
   'when the sealer dies before it proposes, others complete the change in time',
-  { storageUnits: 4, spareUnits: 1, clients: 3 },
+  { chains: 2, spares: 1 },
   (make) => {
     const changes: Change[] = [{}, { lost: new Set([1]) }, { sequencer: 'replace' }, { add: 0 }];
     for (const change of changes) {
@@ -189,13 +179,13 @@ onBothLinks(
         const sealing = log.run(BERTA, once(change));
         let taken = 0;
         log.stepUntil(BERTA, () => taken++ === steps || sealing.outcome !== undefined);
-        if (log.map.epoch > 1) break;
-        log.kill(log.clientThreads[BERTA]);
-        const beganMs = log.nowMs;
-        log.clientThreads[ANNE].stopped = false;
+        if (log.map().epoch > 1) break;
+        log.killClient(BERTA);
+        const beganMs = log.world.now();
+        log.resume(ANNE);
         assert.is(log.appended(CARLA, 'after') > 5, true);
         assert.is(log.value(half), 6);
-        const tookMs = log.nowMs - beganMs;
+        const tookMs = log.world.now() - beganMs;
         const { takeoverMs } = log.clients[CARLA].times;
         assert.ok(tookMs < takeoverMs + 10, `after ${steps} steps: ${tookMs} ms`);
         const all = log.texts(CARLA);
@@ -258,7 +248,7 @@ const [SURVIVOR, BEFORE_LOSS] = [3, 20];
  * Two chains, and unit 2 of the second one is lost at position 20: values, junk, a hole, trims one by
  * one and a trimmed prefix are in what the spare is owed.
  */
-function afterLoss(make: () => SteppedLog): SteppedLog {
+function afterLoss(make: () => ScriptedLog): ScriptedLog {
   const log = make();
   for (let i = 0; i < BEFORE_LOSS; i++) {
     const isHole = i === 9 || i === 13 || i === 17;
@@ -269,18 +259,18 @@ function afterLoss(make: () => SteppedLog): SteppedLog {
   log.ran(ANNE, (client) => trimPrefix(client, 4));
   log.ran(ANNE, (client) => trimPosition(client, 11));
   log.ran(ANNE, (client) => trimPosition(client, 13));
-  log.kill(log.homeOf(unitActor(2)));
+  log.killHostOf(unitActor(2));
   log.ran(ANNE, repair);
   return log;
 }
 
-const LOSS = { storageUnits: 4, spareUnits: 1, clients: 3 };
+const LOSS = { chains: 2, spares: 1 };
 
 /** Compares the survivor and the spare, address by address. */
-function assertCopied(log: SteppedLog): void {
-  const { chain } = log.map.extentOf(1);
+function assertCopied(log: ScriptedLog): void {
+  const { chain } = log.map().extentOf(1);
   assert.equal(chain, [SURVIVOR, SPARE]);
-  assert.is(log.map.projection.ranges.length, 1);
+  assert.is(log.map().projection.ranges.length, 1);
   const { slots } = log.memory.unit(SURVIVOR);
   const copy = log.memory.unit(SPARE).slots;
   assert.is(copy.writtenLimit(), slots.writtenLimit());
@@ -296,7 +286,7 @@ function assertCopied(log: SteppedLog): void {
 // protocol.md#full-copy
 onBothLinks('a lost unit is replaced while old and new positions are used', LOSS, (make) => {
   const log = afterLoss(make);
-  const [old, active] = log.map.projection.ranges;
+  const [old, active] = log.map().projection.ranges;
   assert.equal([old.from, old.to, active.from], [0, BEFORE_LOSS, BEFORE_LOSS]);
   assert.equal(
     old.extents.map(({ chain }) => chain),
@@ -326,7 +316,7 @@ onBothLinks('a lost unit is replaced while old and new positions are used', LOSS
   }
   assert.is(log.value(rebuilt), true);
   assert.ok(appended > 3);
-  log.clientThreads[BERTA].stopped = false;
+  log.resume(BERTA);
   log.appended(BERTA, 'last');
   assertCopied(log);
   const expected = Array.from({ length: BEFORE_LOSS }, (_, i) => {
@@ -348,23 +338,23 @@ onBothLinks('what is trimmed during a rebuild is trimmed on both', LOSS, (make) 
     ended = rebuilt.outcome !== undefined;
     for (const position of [15, 17, 19]) log.ran(ANNE, (one) => trimPosition(one, position));
     log.ran(CARLA, (client) => trimPrefix(client, 8));
-    log.clientThreads[BERTA].stopped = false;
+    log.resume(BERTA);
     log.value(rebuilt);
     assertCopied(log);
     for (const position of [5, 7, 15, 17, 19]) {
-      assert.equal(log.at(position), ['trimmed', 'trimmed'], `after ${steps} steps`);
+      assert.equal(log.textsAt(position), ['trimmed', 'trimmed'], `after ${steps} steps`);
     }
   }
 });
 
 // protocol.md#full-copy: the thread that rebuilds may die, again and again
 reconfiguration('a rebuild that is begun anew takes no memory for what is there already', () => {
-  const log = new SteppedLog({ spareUnits: 1, clients: 6 });
+  const log = new ScriptedLog({ spares: 1, clients: 6, slots: 512, chunkBytes: 1024 });
   const text = 'x'.repeat(60);
   const count = 300;
   for (let i = 0; i < count; i++) log.appended(ANNE, text);
   log.ran(ANNE, lose(0));
-  const [, spare] = log.map.active.extents[0].chain;
+  const [, spare] = log.map().active.extents[0].chain;
   const { slots, chunks } = log.memory.unit(spare);
   for (let client = CARLA; client < 6; client++) {
     const rebuilt = log.run(client, rebuildOne);
@@ -373,15 +363,10 @@ reconfiguration('a rebuild that is begun anew takes no memory for what is there 
     const reached = count - 10 + client;
     log.stepUntil(client, () => slots.writtenLimit() >= reached || taken++ > reached);
     assert.is(rebuilt.outcome, undefined);
-    log.kill(log.clientThreads[client]);
-    retireChunksOf(
-      log.memory,
-      log.clientThreads[client].flight,
-      log.clientThreads[client].incarnation,
-    );
+    log.killClient(client);
   }
   log.ran(BERTA, rebuildOne);
-  assert.equal(log.at(count - 1), [text, text]);
+  assert.equal(log.textsAt(count - 1), [text, text]);
   const survivor = log.memory.unit(1).chunks;
   assert.ok(chunks.freeCount() >= survivor.freeCount() - 6, `${chunks.freeCount()} are free`);
 });
@@ -389,25 +374,25 @@ reconfiguration('a rebuild that is begun anew takes no memory for what is there 
 // protocol.md#full-copy: ranges are counted anew when others are forgotten
 reconfiguration('a rebuild goes on although its range has another number now', () => {
   for (let steps = 1; steps < 40; steps += 3) {
-    const log = new SteppedLog({ spareUnits: 5, clients: 3 });
+    const log = new ScriptedLog({ spares: 5 });
     for (let grown = 0; grown < 2; grown++) {
       for (let i = 0; i < 6; i++) log.appended(ANNE, `entry ${log.clients[ANNE].tail()}`);
       log.ran(BERTA, once({ add: 2 }));
     }
-    const from = log.map.active.from;
+    const from = log.map().active.from;
     for (let i = 0; i < 18; i++) log.appended(ANNE, `entry ${from + i}`);
-    const newest = log.map.active.extents.at(-1)?.chain ?? [];
+    const newest = log.map().active.extents.at(-1)?.chain ?? [];
     log.ran(BERTA, lose(newest[0]));
     const rebuilt = log.run(BERTA, rebuildOne);
     let taken = 0;
     log.stepUntil(BERTA, () => taken++ === steps || rebuilt.outcome !== undefined);
     log.ran(ANNE, (client) => trimPrefix(client, from));
     log.ran(ANNE, once({ sequencer: 'replace' }));
-    log.clientThreads[BERTA].stopped = false;
+    log.resume(BERTA);
     assert.is(log.value(rebuilt), true);
     for (let i = 0; i < 18; i++) {
       const text = `entry ${from + i}`;
-      assert.equal(log.at(from + i), [text, text], `after ${steps} steps`);
+      assert.equal(log.textsAt(from + i), [text, text], `after ${steps} steps`);
     }
   }
 });
@@ -415,33 +400,33 @@ reconfiguration('a rebuild goes on although its range has another number now', (
 // protocol.md#full-copy
 onBothLinks(
   'an ejected unit serves nothing until it is wiped and has come back as another',
-  { clients: 3 },
+  {},
   (make) => {
     const log = make();
     const append = log.stoppedAppend(ANNE, 'divergent', 1);
     log.ran(BERTA, lose(0));
     assert.is(textOf(log.ran(BERTA, (client) => fillPosition(client, 0))), 'junk');
     assert.is(log.held(0, 0, 0), 'divergent');
-    assert.equal(log.map.units(), [1]);
+    assert.equal(log.map().units(), [1]);
     // A thread that still believes in it is refused, and reads nothing of it.
     const request = { to: unitActor(0), position: 1, epoch: 1 };
     const fill = call({ ...request, type: MessageType.UNIT_FILL });
     assert.is(log.ran(CARLA, () => fill).outcome, SlotOutcome.SEALED);
     assert.is(textOf(readComplete(log.clients[ANNE], 0)), 'junk');
-    log.clientThreads[ANNE].stopped = false;
+    log.resume(ANNE);
     assert.is(log.value(append), 1);
 
     log.ran(BERTA, once({ refill: true }));
     const again = 0 + 128;
-    assert.equal(log.map.active.extents[0].chain, [1, again]);
+    assert.equal(log.map().active.extents[0].chain, [1, again]);
     assert.is(log.memory.unitAt(0), again);
     const { slots } = log.memory.unit(again);
     assert.equal([slots.writtenLimit(), slots.watermark()], [0, 0]);
     assert.not.ok([0, 1].some((address) => log.held(again, address, address) === 'divergent'));
     assert.is(log.ran(BERTA, rebuildOne), true);
-    assert.equal(log.map.chainOf(0), [1, again]);
+    assert.equal(log.map().chainOf(0), [1, again]);
     assert.equal(
-      [log.at(0), log.at(1)],
+      [log.textsAt(0), log.textsAt(1)],
       [
         ['junk', 'junk'],
         ['divergent', 'divergent'],
@@ -453,7 +438,7 @@ onBothLinks(
 // protocol.md#growth
 onBothLinks(
   'growth seals no unit, and a client with the old projection refreshes and succeeds',
-  { spareUnits: 2, clients: 3 },
+  { spares: 2 },
   (make) => {
     const log = make();
     for (let i = 0; i < 3; i++) log.appended(CARLA, `entry ${i}`);
@@ -463,11 +448,11 @@ onBothLinks(
     const granted = log.append(ANNE, 'granted before');
     log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 4);
     const asking = log.append(CARLA, 'asked before');
-    log.clientThreads[CARLA].stopped = true;
+    log.stop(CARLA);
     log.ran(BERTA, once({ add: 2 }));
     assert.equal(sealed(), before);
     assert.equal(
-      log.map.active.extents.map(({ chain }) => chain),
+      log.map().active.extents.map(({ chain }) => chain),
       [
         [0, 1],
         [130, 131],
@@ -475,7 +460,7 @@ onBothLinks(
     );
     for (const client of [ANNE, CARLA]) {
       assert.is(log.clients[client].map.epoch, 1);
-      log.clientThreads[client].stopped = false;
+      log.resume(client);
     }
     log.value(asking);
     log.value(granted);
@@ -490,7 +475,7 @@ onBothLinks(
 // protocol.md#growth, #token
 onBothLinks(
   'what is appended between the last look at the tail and the proposal is not lost',
-  { spareUnits: 2, clients: 3 },
+  { spares: 2 },
   (make) => {
     const log = make();
     log.appended(ANNE, 'before');
@@ -498,15 +483,16 @@ onBothLinks(
     const propose = layoutStore.propose.bind(layoutStore);
     const appends: Operation<Position>[] = [];
     layoutStore.propose = (projection) => {
-      if (appends.length === 0) {
+      log.world.meanwhile(() => {
+        if (appends.length > 0) return;
         for (const text of ['one', 'two', 'three']) appends.push(log.append(CARLA, text));
         let taken = 0;
         log.stepUntil(CARLA, () => taken++ === 12);
-      }
+      });
       return propose(projection);
     };
     log.ran(BERTA, once({ add: 2 }));
-    log.clientThreads[CARLA].stopped = false;
+    log.resume(CARLA);
     const positions = appends.map((append) => log.value(append));
     assert.is(new Set(positions).size, 3);
     for (let i = 0; i < 4; i++) log.appended(BERTA, `later ${i}`);
@@ -523,10 +509,10 @@ onBothLinks(
 // protocol.md#read-at-tail
 onBothLinks(
   'a client that still knows a removed unit never reads a complete position as unwritten',
-  { clients: 3 },
+  {},
   (make) => {
     const log = make();
-    log.clientThreads[CARLA].stopped = true;
+    log.stop(CARLA);
     const change = (): void => {
       log.ran(BERTA, lose(1));
       assert.is(log.appended(ANNE, 'complete'), 0);
@@ -548,11 +534,11 @@ onBothLinks(
     const later = make();
     const half = later.stoppedAppend(ANNE, 'half', 1);
     const reading = later.run(CARLA, (client) => readPosition(client, 0));
-    later.clientThreads[CARLA].stopped = true;
+    later.stop(CARLA);
     later.ran(BERTA, lose(1));
-    later.clientThreads[ANNE].stopped = false;
+    later.resume(ANNE);
     assert.is(later.value(half), 0);
-    later.clientThreads[CARLA].stopped = false;
+    later.resume(CARLA);
     assert.is(textOf(later.value(reading)), 'half');
   },
 );
@@ -579,7 +565,7 @@ function codeOf<T>(outcome: Outcome<T>): [TangoErrorCode, Position | undefined] 
 // protocol.md#full-copy: more is lost than the chain tolerates
 onBothLinks(
   'a chain that is lost as a whole: its positions are said to be, and appends go on elsewhere',
-  { spareUnits: 2, clients: 3 },
+  { spares: 2 },
   (make) => {
     for (const isHalfWritten of [false, true]) {
       const log = make();
@@ -587,7 +573,7 @@ onBothLinks(
       const half = isHalfWritten ? log.stoppedAppend(ANNE, 'half', 1) : undefined;
       for (const unit of [0, 1]) {
         log.memory.unit(unit).markLost();
-        log.kill(log.homeOf(unitActor(unit)));
+        log.killHostOf(unitActor(unit));
       }
       const begun = log.append(CARLA, 'begun before any thread knows');
       log.ran(BERTA, repair);
@@ -603,7 +589,7 @@ onBothLinks(
         assert.equal(codeOf(log.end(trims)), refused);
       }
       // Entries that lay in the lost memory alone: their appends end, one way or the other.
-      log.clientThreads[ANNE].stopped = false;
+      log.resume(ANNE);
       for (const append of half === undefined ? [begun] : [begun, half]) log.end(append);
       log.appended(CARLA, 'and on');
     }

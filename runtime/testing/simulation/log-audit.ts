@@ -5,15 +5,16 @@
 import { slowTailOf } from '../../../actors/log-memory.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
-import {
-  type DataEntry,
-  type LogEntry,
-  type Position,
-  type StreamId,
-  shown,
-} from '../../log/log-entry.ts';
+import { type LogEntry, type Position, type StreamId, shown } from '../../log/log-entry.ts';
 import { changeAsAsked } from '../../recovery/asked-change.ts';
 import type { FinalState } from './log-checker.ts';
+import {
+  knownPositions,
+  type Scan,
+  scannedPositions,
+  wrongChain,
+  wrongPlayback,
+} from './log-scan.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 import { StreamPlayer } from './stream-player.ts';
 
@@ -46,11 +47,9 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
   }
   const isWhole = !entries.includes(undefined);
   for (const stream of streams) {
-    const scanned = entries.filter(
-      (one): one is DataEntry => one?.kind === 'data' && one.streams.includes(stream),
-    );
+    const scanned = scannedPositions(entries, stream);
     // What is lost may be part of any stream: a client that plays over it is told so.
-    if (isWhole) checkStream(log, auditor, stream, scanned);
+    if (isWhole) checkStream(log, auditor, stream, entries);
     markWalks(log, entries, grants.get(stream) ?? []);
     for (const player of players) {
       if (player.stream === stream && !grantsAnew) checkPlayer(player, scanned);
@@ -84,20 +83,15 @@ function decided(
 function checkRebuilt(
   log: SimulatedLog,
   auditor: number,
-  entries: readonly (LogEntry | undefined)[],
+  entries: Scan,
   streams: readonly StreamId[],
 ): void {
   log.ran(auditor, (client) => changeAsAsked(client, { sequencer: 'replace' }));
   const { sequencer, sizes } = log.memory;
   const trimmed = sequencer.trimMark();
   for (const stream of streams) {
-    const scanned = entries.flatMap((one, position) =>
-      one?.kind === 'data' && one.streams.includes(stream) ? [position] : [],
-    );
-    const record = sequencer.findStream(stream, false);
-    const positions = Array.from({ length: sizes.backpointers }, (_, i) =>
-      record < 0 ? -1 : sequencer.streamPosition(record, i),
-    ).filter((position) => position >= trimmed);
+    const scanned = scannedPositions(entries, stream);
+    const positions = knownPositions(log.memory, stream).filter((position) => position >= trimmed);
     // A checkpoint also knows positions that were issued and became junk, as the sequencer does.
     const built = positions.filter((position) => entries[position]?.kind === 'data');
     const isFull = positions.length === sizes.backpointers;
@@ -114,12 +108,9 @@ function checkRebuilt(
  */
 function checkChains(log: SimulatedLog): void {
   for (let position = 0; position < log.tail; position++) {
-    const all = log.at(position);
-    const replicas = all.filter((one) => one !== 'trimmed');
-    for (let i = 1; i < replicas.length; i++) {
-      const legal = replicas[i] === replicas[i - 1] || replicas[i] === 'unwritten';
-      assert(legal, `a chain holds one value: position=${position}, ${all.join(' | ')}`);
-    }
+    const replicas = log.at(position).filter((one) => one !== 'trimmed');
+    const wrong = wrongChain(position, replicas);
+    assert(wrong === undefined, `${wrong}`);
   }
 }
 
@@ -134,34 +125,24 @@ function checkReplicas(log: SimulatedLog, position: Position): void {
 }
 
 /** A reader that begins now is given what a scan of the whole log finds. */
-function checkStream(
-  log: SimulatedLog,
-  auditor: number,
-  stream: StreamId,
-  scanned: readonly DataEntry[],
-): void {
+function checkStream(log: SimulatedLog, auditor: number, stream: StreamId, entries: Scan): void {
   const player = new StreamPlayer(log.clients[auditor], stream);
   log.ran(auditor, () => player.play(true));
-  const expected = scanned.map((one) => one.position).join();
-  const played = player.positions.join();
-  assert(played === expected, `stream ${stream}: played=${played}, scanned=${expected}`);
+  const wrong = wrongPlayback(entries, stream, player.positions);
+  assert(wrong === undefined, `${wrong}`);
 }
 
 /** A client's reader was given every entry that is still there, up to where it has played. */
-function checkPlayer(player: StreamPlayer, scanned: readonly DataEntry[]): void {
+function checkPlayer(player: StreamPlayer, scanned: readonly Position[]): void {
   const played = new Set(player.positions);
-  for (const { position } of scanned) {
+  for (const position of scanned) {
     const given = position >= player.playedTo || played.has(position);
     assert(given, `stream ${player.stream} was played without position=${position}`);
   }
 }
 
 /** Which ways a playback had to take, from what the positions hold. */
-function markWalks(
-  log: SimulatedLog,
-  entries: readonly (LogEntry | undefined)[],
-  granted: readonly Position[],
-): void {
+function markWalks(log: SimulatedLog, entries: Scan, granted: readonly Position[]): void {
   const first = granted.findIndex((position) => entries[position]?.kind === 'data');
   if (first < 0) return;
   let run = 0;

@@ -4,8 +4,8 @@
  */
 import { NO_SEQUENCER, type Projection } from '../../../actors/projection.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import { copyEntry, type Position } from '../../log/log-entry.ts';
+import type { Position } from '../../log/log-entry.ts';
+import { heldAt } from './log-scan.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 
 const decoder = new TextDecoder();
@@ -62,12 +62,9 @@ export class Invariants {
     const map = this.#log.map();
     const address = map.addressOf(position);
     for (const unit of map.chainOf(position)) {
-      const { reader } = memory.unit(unit);
-      const outcome = reader.locate(address, position);
-      if (outcome === SlotOutcome.TRIMMED) continue;
-      const entry =
-        outcome === SlotOutcome.WRITTEN ? copyEntry(reader, address, position) : undefined;
-      const held = entry === undefined ? `outcome ${outcome}` : decoder.decode(entry.payload);
+      const entry = heldAt(memory, unit, address, position);
+      if (entry === 'trimmed') continue;
+      const held = typeof entry === 'string' ? entry : decoder.decode(entry.payload);
       if (held !== value) {
         const where = `position=${position}, unit=${unit}, chain=${map.chainOf(position).join()}`;
         assert(false, `what is acknowledged is on every replica: ${where}, ${value} is ${held}`);

@@ -18,13 +18,8 @@ import { LatestProjection } from '../../../actors/layout-store.ts';
 import { type LogBuffers, LogMemory, tailOf } from '../../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
-import { hostingThreads, journalThread, placeActors, settle } from '../../../actors/placement.ts';
-import {
-  firstProjection,
-  NO_SEQUENCER,
-  type Projection,
-  type ProjectionMap,
-} from '../../../actors/projection.ts';
+import { journalThread } from '../../../actors/placement.ts';
+import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../../actors/projection.ts';
 import { StorageUnit } from '../../../actors/storage-unit.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -34,19 +29,20 @@ import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { ClientTimes, LinkKind } from '../../log/client-options.ts';
 import { LogClient } from '../../log/log-client.ts';
-import { copyEntry, type Position } from '../../log/log-entry.ts';
+import type { Position } from '../../log/log-entry.ts';
 import { membershipOf } from '../../log/membership.ts';
 import type { Procedure } from '../../log/procedure.ts';
 import { Housekeeper } from '../../recovery/housekeeper.ts';
 import { Monitor } from '../../recovery/monitor.ts';
 import { repair } from '../../recovery/repair.ts';
 import { HostedActor, type Slowness, type Tears } from './hosted-actor.ts';
+import { heldAt } from './log-scan.ts';
 import { Operation, type Outcome } from './operation.ts';
 import { ABSENT, HOUSEKEEPER, JOURNAL, worldId } from './routes.ts';
 import { type MemoryNotes, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { SimulatedThread } from './simulated-thread.ts';
-import { type SmallSizes, smallBuffers } from './small-buffers.ts';
+import { type SmallSizes, smallLog } from './small-log.ts';
 
 export interface SimulatedLogOptions
   extends Partial<Omit<SmallSizes, 'storageUnits' | 'spareUnits' | 'isKept'>> {
@@ -61,6 +57,8 @@ export interface SimulatedLogOptions
   readonly isPaced?: (client: number) => boolean;
   /** Clients that wait for too long reconfigure by themselves. */
   readonly repairs?: boolean;
+  /** Clients use `memory` itself, so that a test can replace its methods. */
+  readonly sharesViews?: boolean;
   /** Puts an observer, or a liar, in the place of an actor; `inner` is the production one. */
   readonly wrap?: (id: ActorId, inner: Actor) => Actor;
   /** Every change of the memory is a kill point, and is told of. */
@@ -137,13 +135,9 @@ export class SimulatedLog {
     const isKept = options.kept !== undefined;
     const units = { storageUnits, spareUnits, replicas };
     const sizes = { ...options, ...units, actorThreads, attachMax, isKept };
-    this.#buffers = smallBuffers(sizes);
-    this.memory = new LogMemory(this.#buffers);
+    ({ buffers: this.#buffers, memory: this.memory } = smallLog(sizes));
     this.#latest = new LatestProjection(this.memory.layoutStore);
-    this.memory.layoutStore.propose(firstProjection(storageUnits, replicas, SEQUENCER));
-    if (options.kept === undefined) this.memory.sequencer.setBuilt(1);
-    else options.kept.fill(this.memory);
-    settle(this.memory.homes, placeActors(hostingThreads(this.memory.sizes), storageUnits));
+    options.kept?.fill(this.memory);
     this.supervisor = new Supervisor(this, this.#thread(actorThreads));
     for (let thread = 0; thread < actorThreads; thread++) this.spawn(thread);
     this.bystander = this.#thread(actorThreads + 1).index;
@@ -309,14 +303,8 @@ export class SimulatedLog {
   }
 
   atAddress(unit: number, address: number, position: Position): string {
-    const { reader, slots } = this.memory.unit(unit);
-    const outcome = slots.look(address);
-    if (outcome === SlotOutcome.UNWRITTEN) return 'unwritten';
-    if (outcome === SlotOutcome.JUNK) return 'junk';
-    if (outcome === SlotOutcome.TRIMMED) return 'trimmed';
-    reader.locate(address, position);
-    const entry = copyEntry(reader, address, position);
-    assert(entry !== undefined, 'no thread trims while a test looks');
+    const entry = heldAt(this.memory, unit, address, position);
+    if (typeof entry === 'string') return entry;
     const { thread, sequence } = entry.writer;
     return `${thread}/${sequence}:${decoder.decode(entry.payload)}`;
   }
@@ -370,7 +358,8 @@ export class SimulatedLog {
     link: LinkKind,
     paced: boolean,
   ): LogClient {
-    const memory = watched?.memory ?? new LogMemory(this.#buffers);
+    const memory =
+      watched?.memory ?? (this.#options.sharesViews ? this.memory : new LogMemory(this.#buffers));
     const { flight, incarnation } = thread;
     const times = { ...TIMES, ...this.#options.times };
     const membership = membershipOf(memory);

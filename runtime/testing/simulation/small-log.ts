@@ -1,6 +1,8 @@
-/** The memory of a simulated log: as allocateLog, without mailboxes, with room for some dozens of entries. */
-import { HOMES } from '../../../actors/actor-ids.ts';
-import type { LogBuffers } from '../../../actors/log-memory.ts';
+/** The memory of every log whose steps a test chooses: without mailboxes, for some dozens of entries. */
+import { HOMES, sequencerActor } from '../../../actors/actor-ids.ts';
+import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
+import { hostingThreads, placeActors, settle } from '../../../actors/placement.ts';
+import { firstProjection, NO_SEQUENCER } from '../../../actors/projection.ts';
 import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
 import { countersBytesFor, initializeCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
@@ -28,7 +30,14 @@ export interface SmallSizes {
   readonly verdicts: number;
   /** Whether one of the actor threads is the journal's. */
   readonly isKept: boolean;
+  readonly hasSequencer: boolean;
+  /** Explorers keep these low: they copy the memory at each step. */
+  readonly epochsMax: number;
+  readonly streamsMax: number;
 }
+
+type GivenSizes = Partial<SmallSizes> &
+  Pick<SmallSizes, 'storageUnits' | 'replicas' | 'actorThreads' | 'attachMax'>;
 
 /** Small, so that chunks change hands often. */
 const CHUNK_BYTES = 256;
@@ -38,10 +47,20 @@ const GRANTS_KEPT = 32;
 const EPOCHS_MAX = 512;
 const PROJECTION_BYTES = 1024;
 
-export function smallBuffers(
-  sizes: Partial<SmallSizes> &
-    Pick<SmallSizes, 'storageUnits' | 'replicas' | 'actorThreads' | 'attachMax'>,
-): LogBuffers {
+/** A log in its first epoch, whose threads are not claimed yet. A kept one is still to be filled. */
+export function smallLog(sizes: GivenSizes): { buffers: LogBuffers; memory: LogMemory } {
+  const { storageUnits, replicas, hasSequencer = true, isKept } = sizes;
+  const buffers = smallBuffers(sizes);
+  const memory = new LogMemory(buffers);
+  const sequencer = hasSequencer ? sequencerActor(0) : NO_SEQUENCER;
+  memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
+  if (hasSequencer && !isKept) memory.sequencer.setBuilt(1);
+  settle(memory.homes, placeActors(hostingThreads(memory.sizes), storageUnits));
+  return { buffers, memory };
+}
+
+function smallBuffers(sizes: GivenSizes): LogBuffers {
+  const { epochsMax = EPOCHS_MAX, streamsMax = STREAMS_MAX } = sizes;
   const { backpointers = 4, slots = 64, chunks = 64, spareUnits = 0, storageUnits } = sizes;
   const { chunkBytes = CHUNK_BYTES, verdicts = 0, isKept = false } = sizes;
   const unit = {
@@ -69,10 +88,10 @@ export function smallBuffers(
     units: Array.from({ length: storageUnits + spareUnits }, () => allocateUnit(unit)),
     sequencer: allocateSequencer({
       backpointers,
-      streamsMax: STREAMS_MAX,
+      streamsMax,
       grantsKept: GRANTS_KEPT,
     }),
-    layoutStore: allocateRegisters(EPOCHS_MAX, EPOCHS_MAX * PROJECTION_BYTES),
+    layoutStore: allocateRegisters(epochsMax, epochsMax * PROJECTION_BYTES),
     threads: allocateThreadTable(threads),
     homes: allocateHomeTable(HOMES),
     mailboxes: new SharedArrayBuffer(8),
