@@ -34,14 +34,18 @@ export async function within<T>(ms: number, what: string, promise: PromiseLike<T
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   let isLate = false;
   const look = async (): Promise<void> => {
-    while (!isLate && !(await holds()))
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    while (!isLate && !(await holds())) await rest(LOOK_MS);
   };
   try {
     await within(LATEST_MS, what, look());
   } finally {
     isLate = true;
   }
+}
+
+/** Lets other threads and timers have their turn. A test that needs a result waits for that instead. */
+export function rest(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /**

@@ -6,8 +6,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { killStress } from '../stress/kill-stress.ts';
 import type { ClientRecord } from '../stress/object-history.ts';
-import { ObjectStress, type StressClock } from '../stress/object-stress.ts';
 import { type PlannedContractCall, wrongCalls } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
 
@@ -17,56 +17,25 @@ const AGAIN = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
 /** A history of each round is short enough for the search. */
 const CALLS_A_ROUND = 80 * CONTRACTS.length;
 
-const [zeroSeconds] = process.hrtime();
-const clock: StressClock = {
-  zeroSeconds,
-  now: () => {
-    const [seconds, nanoseconds] = process.hrtime();
-    return (seconds - zeroSeconds) * 1e9 + nanoseconds;
-  },
-  rest: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-};
-
 const stress = suite('contract stress');
 
 /** Not at all in a short run, unless the environment asks for it. */
 const ifAny = ROUNDS > 0 ? stress : () => {};
 
 ifAny(`calls of four threads are linearizable, with kills, in rounds: ${ROUNDS}`, async () => {
-  const one = await ObjectStress.open({
-    seed: SEED,
-    clients: 4,
-    lanes: 1,
-    links: ['mailbox', 'direct'],
-    killEveryMs: 60,
-    log: {
-      storageUnits: 2,
-      spareUnits: 4,
-      actorThreads: 2,
-      attachMax: 24,
-      holeFillMs: 20,
-      logBytes: 8 * 2 ** 20,
-      entryBytesMax: 16 * 1024,
-    },
-    clock,
-  });
+  const options = { seed: SEED, again: AGAIN, clients: 4, lanes: 1, killEveryMs: 60 };
   const calls: Record<string, number> = {};
-  try {
+  await killStress(options, async (one) => {
     for (let round = 1; round <= ROUNDS; round++) {
-      const { records, digests } = await one.round('contracts', CALLS_A_ROUND);
-      assert.equal(wrongCalls(records), [], `again with: ${AGAIN}`);
-      assert.is(new Set(digests).size, 1, `all views are the same; again with: ${AGAIN}`);
+      const { records, digests } = await one.round('contracts', { operations: CALLS_A_ROUND });
+      assert.equal(wrongCalls(records), []);
+      assert.is(new Set(digests).size, 1, 'all views are the same');
       for (const { input, outcome } of records) {
         const { contract } = input as PlannedContractCall;
         if (outcome === 'ok') calls[contract] = (calls[contract] ?? 0) + 1;
       }
     }
-  } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new Error(`again with: ${AGAIN}\n${text}`, { cause: error });
-  } finally {
-    await one.close();
-  }
+  });
   console.log(`  ${AGAIN}\n  ${JSON.stringify(calls)}`);
   for (const { name } of CONTRACTS) assert.ok(calls[name] > 0, `calls of each contract: ${name}`);
 });

@@ -1,7 +1,9 @@
 /** A client of the stress: lanes of operations, each in the journal before it begins and after it ends. */
 import { createHash } from 'node:crypto';
-import { TangoError } from '../../../actors/tango-error.ts';
+import type { TangoError } from '../../../actors/tango-error.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
+import { monotonicMs } from '../../../shared-memory/real-time.ts';
+import { rest } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { type JournalWriter, NO_ROOM, type Outcome } from './journal.ts';
 
@@ -15,8 +17,6 @@ export interface ObjectClientOptions {
   readonly round: number;
   /** Operations at once. */
   readonly lanes: number;
-  readonly now: () => number;
-  readonly rest: (ms: number) => Promise<void>;
 }
 
 /** So often a lane gives the event loop a turn, in which the thread hears that it is to stop. */
@@ -40,8 +40,9 @@ export abstract class ObjectClient {
   /** Everything in the views of this thread, which are up to date. */
   protected abstract state(): unknown;
 
-  /** A lane that fails ends the thread. */
+  /** Begins, or goes on after stop(). A lane that fails ends the thread. */
   start(): void {
+    this.#stopped = false;
     this.#lanes = Promise.all(Array.from({ length: this.options.lanes }, () => this.#lane()));
   }
 
@@ -68,10 +69,10 @@ export abstract class ObjectClient {
     operation: () => unknown,
     failed: (error: unknown) => Outcome = failedOutcome,
   ): Promise<unknown> {
-    const { journal, now } = this.options;
+    const { journal } = this.options;
     let number = journal.begin(input);
     while (number === NO_ROOM) {
-      await this.options.rest(REST_MS);
+      await rest(REST_MS);
       number = journal.begin(input);
     }
     let outcome: Outcome = 'ok';
@@ -80,15 +81,15 @@ export abstract class ObjectClient {
       output = await operation();
     } catch (error) {
       outcome = failed(error);
-      output = error instanceof TangoError ? error.code : String(error);
+      output = isTangoError(error) ? error.code : String(error);
     }
-    const time = now();
-    while (!journal.end(number, time, outcome, output)) await this.options.rest(REST_MS);
+    const time = monotonicMs();
+    while (!journal.end(number, time, outcome, output)) await rest(REST_MS);
     return outcome === 'ok' ? output : undefined;
   }
 
   async #lane(): Promise<void> {
-    const { random, rest } = this.options;
+    const { random } = this.options;
     while (!this.#stopped) {
       await this.step();
       if (random.chance(TURN_CHANCE)) await rest(0);
@@ -96,9 +97,14 @@ export abstract class ObjectClient {
   }
 }
 
+/** Of the package or of its sources, which have a class each. */
+export function isTangoError(error: unknown): error is TangoError {
+  return error instanceof Error && error.name === 'TangoError';
+}
+
 /** Of errors that faults allow; any other ends the thread. With a position: something may be there. */
 export function failedOutcome(error: unknown): Outcome {
-  if (!(error instanceof TangoError)) throw error;
+  if (!isTangoError(error)) throw error;
   if (error.code !== 'ERR_TIMEOUT' && error.code !== 'ERR_ACTOR_EXITED') throw error;
   return error.position === undefined ? 'fail' : 'unknown';
 }

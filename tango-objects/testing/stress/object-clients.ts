@@ -1,18 +1,9 @@
-/** The kinds of clients, by name. */
-import { ListClient } from './list-client.ts';
-import type { ObjectClient, ObjectClientOptions } from './object-client.ts';
-import { OperationClient } from './operation-client.ts';
-
+/** The kinds of clients, by name. Threads start all the time, so each loads its own kind alone. */
 export const CLIENTS = {
-  lists: ListClient,
-  operations: OperationClient,
-  contracts: {
-    // Draws its calls with a package that the others do without.
-    async open(options: ObjectClientOptions): Promise<ObjectClient> {
-      const { ContractClient } = await import('../contract/contract-client.ts');
-      return await ContractClient.open(options);
-    },
-  },
+  log: async () => (await import('./log-user.ts')).LogUser,
+  lists: async () => (await import('./list-client.ts')).ListClient,
+  operations: async () => (await import('./operation-client.ts')).OperationClient,
+  contracts: async () => (await import('../contract/contract-client.ts')).ContractClient,
 } as const;
 
 export type ClientKind = keyof typeof CLIENTS;

@@ -9,6 +9,7 @@ import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amoun
 import type { RegisterInput } from '../checkers/models.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { allocateJournal, JournalReader, JournalWriter, NO_ROOM } from './journal.ts';
+import { type KillStressOptions, killStress, type RoundReport } from './kill-stress.ts';
 import { BURST, type PlannedOperation } from './list-client.ts';
 import {
   type ClientRecord,
@@ -16,12 +17,6 @@ import {
   transactionsOf,
   wrongOperations,
 } from './object-history.ts';
-import {
-  ObjectStress,
-  type ObjectStressOptions,
-  type RoundReport,
-  type StressClock,
-} from './object-stress.ts';
 
 const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 25_000 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
@@ -32,51 +27,16 @@ const MIB = 2 ** 20;
 const ROUNDS = HAS_MANY ? 12 : 3;
 const OPERATIONS_A_ROUND = 300;
 
-const [zeroSeconds] = process.hrtime();
-const clock: StressClock = {
-  zeroSeconds,
-  now: () => {
-    const [seconds, nanoseconds] = process.hrtime();
-    return (seconds - zeroSeconds) * 1e9 + nanoseconds;
-  },
-  rest: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-};
-
-const USUAL: ObjectStressOptions = {
+const USUAL: KillStressOptions = {
   seed: SEED,
   clients: IS_LONG ? 4 : 3,
   lanes: 2,
-  links: ['mailbox', 'direct'],
+  again: AGAIN,
   killEveryMs: HAS_MANY ? 400 : 80,
-  log: {
-    storageUnits: 2,
-    spareUnits: 4,
-    actorThreads: 2,
-    attachMax: 24,
-    holeFillMs: 20,
-    logBytes: (HAS_MANY ? 64 : 8) * MIB,
-    entryBytesMax: 16 * 1024,
-  },
-  clock,
+  log: { logBytes: (HAS_MANY ? 64 : 8) * MIB },
 };
 
 const stress = suite('object stress');
-
-/** Runs `work`; an error names the seed and the command that repeats it. */
-async function stressed(
-  options: Partial<ObjectStressOptions>,
-  work: (stress: ObjectStress) => Promise<void>,
-): Promise<void> {
-  const one = await ObjectStress.open({ ...USUAL, ...options });
-  try {
-    await work(one);
-  } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new Error(`again with: ${AGAIN}\n${text}`, { cause: error });
-  } finally {
-    await one.close();
-  }
-}
 
 function checkDigests({ digests }: RoundReport): void {
   assert.equal(new Set(digests).size, 1, `all views are the same: ${digests.join(' ')}`);
@@ -85,8 +45,8 @@ function checkDigests({ digests }: RoundReport): void {
 (TRANSACTIONS > 0 ? stress : stress.skip)(
   `${TRANSACTIONS} transactions under faults are strictly serializable`,
   () =>
-    stressed({}, async (one) => {
-      const report = await one.round('lists', TRANSACTIONS);
+    killStress(USUAL, async (one) => {
+      const report = await one.round('lists', { operations: TRANSACTIONS });
       const { records, fates, ms } = report;
       const transactions = transactionsOf(records);
       const { anomalies, explanation, happened } = checkStrictSerializability(transactions);
@@ -117,10 +77,10 @@ function checkDigests({ digests }: RoundReport): void {
 inLongRun(stress)(
   `operations of three views in ${ROUNDS} rounds are linearizable, with kills`,
   () =>
-    stressed({ clients: 3, lanes: 2, killEveryMs: 30 }, async (one) => {
+    killStress({ ...USUAL, clients: 3, lanes: 2, killEveryMs: 30 }, async (one) => {
       let operations = 0;
       for (let round = 1; round <= ROUNDS; round++) {
-        const report = await one.round('operations', OPERATIONS_A_ROUND);
+        const report = await one.round('operations', { operations: OPERATIONS_A_ROUND });
         assert.equal(wrongOperations(report.records), []);
         checkDigests(report);
         operations += report.records.length;
@@ -222,17 +182,6 @@ stress('a journal tells what a dead thread had under way, and its successor goes
   assert.ok(begun > 2, 'a journal has room for some');
   assert.equal(reader.collectDead().length, begun);
   assert.is.not(successor.begin(long), NO_ROOM);
-});
-
-inLongRun(stress)('a thread that dies by itself ends the round, and is named', async () => {
-  // No client can attach.
-  const log = { ...USUAL.log, attachMax: 1 };
-  await stressed({ log }, async (one) => {
-    await one.round('lists', 10).then(
-      () => assert.unreachable('the round has failed'),
-      (error: Error) => assert.match(error.message, /^client \d has exited: .*attachMax=1/),
-    );
-  });
 });
 
 stress.run();

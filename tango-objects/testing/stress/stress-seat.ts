@@ -5,51 +5,45 @@ import { HangWatch } from '../../../shared-memory/testing/patience.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { allocateJournal, type Begun, JournalReader, type Recorded } from './journal.ts';
 import type { ClientRecord } from './object-history.ts';
-import type { ObjectCommand, ObjectReport, ObjectWorkerData } from './object-stress-worker.ts';
+import type { StressCommand, StressReport, StressWorkerData } from './stress-worker.ts';
 
-const ENTRY = new URL(`./object-stress-worker${extname(import.meta.url)}`, import.meta.url);
+const ENTRY = new URL(`./stress-worker${extname(import.meta.url)}`, import.meta.url);
 /** Of starting a thread, of ending one, and of its answers. */
 const SEAT_MS_MAX = 30_000;
 
-/** An operation that is open for longer hangs, on a quiet machine; one that retries is short all the same. */
-export const HANG_MS = 10_000;
+export type SeatData = Omit<StressWorkerData, 'journal'>;
 
-export type SeatData = Omit<ObjectWorkerData, 'journal'>;
-
-export class ObjectSeat {
+export class StressSeat {
   readonly name: string;
+  /** What its threads have done, in the order of its end, until the stress takes it. */
+  readonly records: ClientRecord[] = [];
   readonly #journal = allocateJournal();
   readonly #reader = new JournalReader(this.#journal);
   readonly #onDeath: (error: Error) => void;
-  readonly #records: ClientRecord[] = [];
-  readonly #hangs = new HangWatch(HANG_MS);
+  readonly #hangs: HangWatch;
   #worker: Worker | undefined;
   #client = 0;
   #isKilled = false;
   #failure: unknown;
   #exited: Promise<void> = Promise.resolve();
   #working: Promise<unknown> = Promise.resolve();
-  #answer: ((report: ObjectReport) => void) | undefined;
+  #answer: ((report: StressReport) => void) | undefined;
 
   /** `onDeath`: the thread has ended without being asked to. */
-  constructor(name: string, onDeath: (error: Error) => void) {
+  constructor(name: string, hangMs: number, onDeath: (error: Error) => void) {
     this.name = name;
+    this.#hangs = new HangWatch(hangMs);
     this.#onDeath = onDeath;
-  }
-
-  /** Everything that the threads of the seat have done, in the order of its end. */
-  get records(): readonly ClientRecord[] {
-    return this.#records;
   }
 
   /** Starts a thread; the one before has exited. Does not wait for it. */
   spawn(data: SeatData): void {
-    const workerData: ObjectWorkerData = { ...data, journal: this.#journal };
+    const workerData: StressWorkerData = { ...data, journal: this.#journal };
     const worker = new Worker(ENTRY, { name: `${this.name} as ${data.client}`, workerData });
     this.#client = data.client;
     this.#worker = worker;
     this.#isKilled = false;
-    worker.on('message', (report: ObjectReport) => this.#answer?.(report));
+    worker.on('message', (report: StressReport) => this.#answer?.(report));
     worker.on('error', (error) => {
       this.#failure = error;
     });
@@ -98,13 +92,17 @@ export class ObjectSeat {
 
   /** For a report: which of its threads has the seat. */
   describe(): string {
-    return `${this.name} as ${this.#client}, ${this.#records.length} operations have ended`;
+    return `${this.name} as ${this.#client}, ${this.records.length} operations have ended`;
   }
 
   /** Ends all operations of the thread and begins none. `collect` it meanwhile. */
   async stop(): Promise<void> {
     await this.working();
     await this.#ask('stop');
+  }
+
+  resume(): void {
+    this.#worker?.postMessage('start' satisfies StressCommand);
   }
 
   /** Of the views of the thread, at the end of the log. */
@@ -114,14 +112,14 @@ export class ObjectSeat {
     return answer.digest;
   }
 
-  #ask(command: ObjectCommand): Promise<ObjectReport> {
+  #ask(command: StressCommand): Promise<StressReport> {
     const answered = this.#answered(`its answer to ${command}`);
     this.#worker?.postMessage(command);
     return answered;
   }
 
-  #answered(what: string): Promise<ObjectReport> {
-    const answer = new Promise<ObjectReport>((resolve) => {
+  #answered(what: string): Promise<StressReport> {
+    const answer = new Promise<StressReport>((resolve) => {
       this.#answer = resolve;
     });
     const exit = this.#exited.then(() => {
@@ -137,6 +135,6 @@ export class ObjectSeat {
   }
 
   #keep(records: readonly Recorded[]): void {
-    for (const record of records) this.#records.push({ ...record, client: this.#client });
+    for (const record of records) this.records.push({ ...record, client: this.#client });
   }
 }

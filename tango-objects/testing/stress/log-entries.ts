@@ -12,20 +12,6 @@ const HEAD_BYTES = 8;
 export const ENTRY_BYTES_MIN = HEAD_BYTES;
 export const ENTRY_BYTES_MAX = 400;
 
-/** Appends of one incarnation of a client. */
-const VALUES_A_CLIENT = 2 ** 24;
-
-/** First value of an incarnation; those of all others are different. */
-export function firstValue(incarnation: number): number {
-  return incarnation * VALUES_A_CLIENT;
-}
-
-/** The value after `value` of the same incarnation. */
-export function nextValue(value: number): number {
-  assert((value + 1) % VALUES_A_CLIENT !== 0, 'an incarnation has values left');
-  return value + 1;
-}
-
 export function payloadOf(value: number, bytes: number): Uint8Array {
   const payload = new Uint8Array(bytes);
   const view = new DataView(payload.buffer);

@@ -1,6 +1,5 @@
 /** Whom to kill when: drawn from the seed alone, so that a seed repeats its choice of victims. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
-import { assert } from '../../../shared-memory/assert.ts';
 
 export const VICTIM_KINDS = ['client', 'units', 'sequencer', 'monitor'] as const;
 export type VictimKind = (typeof VICTIM_KINDS)[number];
@@ -27,20 +26,18 @@ export interface PlannedKill {
   readonly early: boolean;
 }
 
-/** The next kill among `kinds`. Draws the same number of numbers whatever they are. */
-export function planKill(random: Random, kinds: readonly VictimKind[]): PlannedKill {
+export function planKill(random: Random): PlannedKill {
   const loadMs = LOAD_MS_MIN + random.below(LOAD_MS_MAX - LOAD_MS_MIN + 1);
-  const kind = drawKind(random.next(), kinds);
+  const kind = drawKind(random.next());
   const choice = random.below(2 ** 16);
   return { kind, choice, loadMs, early: random.chance(EARLY_CHANCE) };
 }
 
-function drawKind(drawn: number, kinds: readonly VictimKind[]): VictimKind {
-  assert(kinds.length > 0, 'a thread may be killed');
-  let left = drawn * kinds.reduce((sum, kind) => sum + WEIGHTS[kind], 0);
-  for (const kind of kinds) {
+function drawKind(drawn: number): VictimKind {
+  let left = drawn * VICTIM_KINDS.reduce((sum, kind) => sum + WEIGHTS[kind], 0);
+  for (const kind of VICTIM_KINDS) {
     left -= WEIGHTS[kind];
     if (left < 0) return kind;
   }
-  return kinds[kinds.length - 1];
+  return 'monitor';
 }

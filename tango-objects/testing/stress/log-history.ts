@@ -1,0 +1,143 @@
+/** What the journals of the log's users mean, and whether a batch of them is right. */
+import type { LogEntry, Position } from '../../../runtime/log/log-entry.ts';
+import type { SharedLog } from '../../../runtime/shared-log.ts';
+import {
+  checkLog,
+  type FinalState,
+  type LoggedOperation,
+} from '../../../runtime/testing/simulation/log-checker.ts';
+import { scannedPositions, wrongPlayback } from '../../../runtime/testing/simulation/log-scan.ts';
+import { STREAMS, valueIn } from './log-entries.ts';
+import type { ClientRecord } from './object-history.ts';
+
+/** The input of a record. A read ends with Found, a play with Played, the others with a position. */
+export type LogCall =
+  | { readonly kind: 'append'; readonly value: number }
+  | { readonly kind: 'read'; readonly position: Position }
+  | { readonly kind: 'play'; readonly stream: number }
+  | { readonly kind: 'tail' };
+
+export type Found = Exclude<FinalState, 'lost'>;
+export type Played = [position: Position, value: number][];
+
+/** What lies below a batch was trimmed before it began. */
+const TRIM: LoggedOperation = {
+  kind: 'trim prefix',
+  client: 0,
+  call: -2,
+  return: -1,
+  position: 0,
+  value: '',
+  outcome: 'ok',
+};
+
+/** Reads every position from `base` on while no client works; what is wrong with the batch, nothing: []. */
+export async function auditBatch(
+  log: SharedLog,
+  base: Position,
+  records: readonly ClientRecord[],
+): Promise<string[]> {
+  const tail = await log.tail();
+  const entries: LogEntry[] = [];
+  for (let position = base; position < tail; position++) entries.push(await log.read(position));
+  const history = records.flatMap((record) => operationsOf(record, base));
+  const wrong = [...checkBatch(history, entries.map(foundIn)), ...checkCursors(records, entries)];
+  for (const stream of STREAMS) {
+    const cursor = log.stream(stream, base);
+    const played: Position[] = [];
+    await cursor.sync();
+    cursor.playSync(({ position }) => played.push(position));
+    const difference = wrongPlayback(entries, stream, played);
+    if (difference !== undefined) wrong.push(difference);
+  }
+  return wrong;
+}
+
+export function foundIn(entry: LogEntry): Found {
+  return entry.kind === 'data' ? { value: String(valueIn(entry.payload)) } : entry.kind;
+}
+
+/** A record as the checker takes it. Positions are counted from `base`: those below it are negative. */
+export function operationsOf(
+  { input, output, outcome, ...times }: ClientRecord,
+  base: Position,
+): LoggedOperation[] {
+  const call = input as LogCall;
+  const at = (
+    position: Position,
+    value: unknown,
+    told: LoggedOperation['outcome'],
+  ): LoggedOperation => ({
+    kind: call.kind,
+    ...times,
+    position: position - base,
+    value: String(value),
+    outcome: told,
+  });
+  if (outcome !== 'ok') {
+    if (call.kind !== 'append') return [];
+    return [at(base - 1, call.value, outcome === 'fail' ? 'failed' : 'unknown')];
+  }
+  if (call.kind === 'append') return [at(output as Position, call.value, 'ok')];
+  if (call.kind === 'tail') return [at(output as Position, '', 'ok')];
+  if (call.kind === 'play') return (output as Played).map((entry) => at(...entry, 'value'));
+  const found = output as Found;
+  return [
+    typeof found === 'string'
+      ? at(call.position, '', found)
+      : at(call.position, found.value, 'value'),
+  ];
+}
+
+/** What is wrong with a batch; nothing: []. `final`: every position from its base to the tail. */
+export function checkBatch(
+  history: readonly LoggedOperation[],
+  final: readonly FinalState[],
+): string[] {
+  const wrong = checkLog([TRIM, ...history], final).map(
+    ({ rule, text }) => `rule ${rule}: ${text}`,
+  );
+  const acknowledged = history.filter(({ kind, outcome }) => kind === 'append' && outcome === 'ok');
+  if (acknowledged.length === 0) wrong.push('the batch has no acknowledged append');
+  for (const { position, value } of acknowledged) {
+    const there = final[position];
+    const found = typeof there === 'object' ? `value ${there.value}` : (there ?? 'no position');
+    if (found === `value ${value}`) continue;
+    wrong.push(`an acknowledged entry is lost: position=${position}, ${value}, found ${found}`);
+  }
+  // No client trims during a batch.
+  final.forEach((state, position) => {
+    if (state === 'trimmed')
+      wrong.push(`position ${position} is trimmed, no client had trimmed it`);
+  });
+  return wrong;
+}
+
+/**
+ * A client has one cursor for each stream, which may begin and end anywhere; between its first and its last
+ * entry it hands over every entry of the stream, once.
+ */
+export function checkCursors(
+  records: readonly ClientRecord[],
+  entries: readonly LogEntry[],
+): string[] {
+  return STREAMS.flatMap((stream) => {
+    const scan = scannedPositions(entries, stream);
+    const plays = records.filter(({ input }) => (input as { stream?: number }).stream === stream);
+    return [...new Set(plays.map(({ client }) => client))].flatMap((client) => {
+      const own = plays.filter((one) => one.client === client);
+      // It may have been handed entries that it could not record any more.
+      if (own.some(({ outcome }) => outcome !== 'ok')) return [];
+      const positions = own.flatMap(({ output }) =>
+        (output as Played).map(([position]) => position),
+      );
+      // Lanes that share a cursor may record in another order.
+      positions.sort((a, b) => a - b);
+      const first = scan.indexOf(positions[0]);
+      const missed = positions.findIndex((position, i) => scan[first + i] !== position);
+      if (missed < 0) return [];
+      const [got, expected] = [positions[missed], scan[first + missed] ?? 'one of its entries'];
+      return [`client ${client} was handed ${got} of stream ${stream}, not ${expected}`];
+    });
+  });
+}

@@ -1,0 +1,161 @@
+/**
+ * Threads are killed where they stand, clients and actors: no acknowledged entry is lost or changed,
+ * and no living thread waits for the dead. `CYCLES_KILL=` kills as many, `SEED=` repeats the victims.
+ */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Random } from '../../../actors/testing/simulation/random.ts';
+import type { LogEntry } from '../../../runtime/log/log-entry.ts';
+import { wrongPlayback } from '../../../runtime/testing/simulation/log-scan.ts';
+import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { planKill, VICTIM_KINDS } from './kill-plan.ts';
+import { type KillStressOptions, killStress } from './kill-stress.ts';
+import { payloadOf, valueIn } from './log-entries.ts';
+import { auditBatch, checkBatch, checkCursors, operationsOf } from './log-history.ts';
+import type { ClientRecord } from './object-history.ts';
+
+const CYCLES = amount('CYCLES_KILL', { short: 4, long: 80 });
+const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
+const BATCH = { kills: Math.min(20, CYCLES), operations: 40 };
+const AUDIT_MS_MAX = 30_000;
+
+const USUAL: KillStressOptions = {
+  seed: SEED,
+  again: `SEED=${SEED} CYCLES_KILL=${CYCLES} node ${process.argv[1]}`,
+  clients: IS_LONG ? 6 : 2,
+  lanes: 2,
+  killEveryMs: 15,
+  hangMs: 2000,
+  log: { storageUnits: 4, spareUnits: 6, actorThreads: 3, logBytes: 2 ** 26, entryBytesMax: 4096 },
+};
+
+const stress = suite('log stress');
+
+stress(`loses nothing and hangs nowhere in ${CYCLES} kills`, () =>
+  killStress(USUAL, async (one) => {
+    const { log } = one.tango;
+    let [base, operations, unknown] = [0, 0, 0];
+    for (let kills = 0; kills < CYCLES; kills += BATCH.kills) {
+      const { records, fates } = await one.batch('log', BATCH);
+      console.log(`  ${records.length} operations, ${JSON.stringify(fates)}`);
+      const wrong = await within(AUDIT_MS_MAX, 'the audit', auditBatch(log, base, records));
+      assert.is(wrong.length, 0, wrong.slice(0, 10).join('\n'));
+      operations += records.length;
+      // A client that waited for a dead thread's answer may have to say that it does not know.
+      unknown += records.filter((its) => its.outcome !== 'ok' && its.return < Infinity).length;
+      base = await log.tail();
+      await log.trimPrefix(base);
+    }
+    // One may be unlucky, however few there were.
+    const most = Math.max(1, operations / 1000);
+    assert.ok(unknown <= most, `few outcomes are unknown: ${unknown} of ${operations}`);
+  }),
+);
+
+for (const [when, options, told] of [
+  [
+    'an operation hangs',
+    { hangMs: -1 },
+    /open for too long.*client 0 as.*client 1 as.*log: tail=/s,
+  ],
+  ['no client can attach', { log: { attachMax: 1 } }, /client \d has exited: .*attachMax=1/],
+  [
+    'a client meets an error',
+    { log: { entryBytesMax: 4 } },
+    /client \d has (died|exited).*payload/,
+  ],
+] as const) {
+  inLongRun(stress)(`fails when ${when}, and names seed and client`, async () => {
+    const text = await killStress({ ...USUAL, clients: 2, ...options }, async (one) => {
+      await one.batch('log', { operations: 0, kills: 1000 });
+    }).then(() => 'no error', String);
+    assert.match(text, /SEED=\d+/);
+    assert.match(text, told);
+  });
+}
+
+stress('plans the same for the same seed, by the weights of the kinds', () => {
+  const planOf = (count: number) => {
+    const random = new Random(3);
+    return Array.from({ length: count }, () => planKill(random));
+  };
+  assert.equal(planOf(50), planOf(50));
+  const kills = planOf(10_000);
+  const shares = VICTIM_KINDS.map((one) => kills.filter(({ kind }) => kind === one).length / 100);
+  for (const [i, expected] of [50, 20, 15, 15].entries()) {
+    assert.ok(Math.abs(shares[i] - expected) < 2, `${VICTIM_KINDS[i]}: ${shares[i]} %`);
+  }
+  for (const { loadMs } of kills) assert.ok(loadMs >= 1 && loadMs <= 30);
+});
+
+stress('tells an entry that is mixed of two', () => {
+  const value = 2 ** 40 + 1;
+  for (const bytes of [8, 9, 400]) assert.is(valueIn(payloadOf(value, bytes)), value);
+  const mixed = payloadOf(value, 100);
+  mixed.set(payloadOf(value + 1, 100).subarray(50), 50);
+  assert.throws(() => valueIn(mixed), /mixed of two: value=\d+, byte=50 of 100/);
+});
+
+const TIMES = { client: 3, call: 10, return: 20 };
+const APPEND: ClientRecord = {
+  ...TIMES,
+  input: { kind: 'append', value: 5 },
+  outcome: 'ok',
+  output: 101,
+};
+
+stress('takes what a dead thread had under way as unknown', () => {
+  const told = (change: Partial<ClientRecord>) => operationsOf({ ...APPEND, ...change }, 100);
+  const append = { kind: 'append', ...TIMES, position: -1, value: '5' };
+  assert.equal(told({}), [{ ...append, position: 1, outcome: 'ok' }]);
+  assert.equal(told({ outcome: 'unknown' }), [{ ...append, outcome: 'unknown' }]);
+  assert.equal(told({ outcome: 'fail' }), [{ ...append, outcome: 'failed' }]);
+  assert.equal(told({ input: { kind: 'read', position: 90 }, outcome: 'unknown' }), []);
+});
+
+stress('finds an acknowledged entry that is not there', () => {
+  const history = operationsOf(APPEND, 100);
+  assert.equal(checkBatch(history, ['junk', { value: '5' }]), []);
+  const lost = /an acknowledged entry is lost: position=1, 5/;
+  for (const there of ['junk', 'trimmed', 'unwritten', { value: '6' }] as const) {
+    assert.match(checkBatch(history, ['junk', there]).join('\n'), lost);
+  }
+  assert.match(checkBatch(history, ['junk']).join('\n'), lost);
+  assert.match(
+    checkBatch([], ['trimmed']).join('\n'),
+    /no acknowledged append\nposition 0 is trimmed/,
+  );
+});
+
+stress('finds a gap in what a cursor handed over, and an entry handed over twice', () => {
+  const entries: LogEntry[] = [10, 11, 12, 13, 14].map((position) => ({
+    kind: 'data',
+    position,
+    payload: payloadOf(position, 8),
+    streams: position === 12 ? [2] : [1, 2],
+    writer: { thread: 1, sequence: position },
+  }));
+  const handed = (positions: readonly number[], last: Partial<ClientRecord> = {}) => {
+    const play = { ...APPEND, input: { kind: 'play', stream: 1 }, output: [] };
+    const records = positions.map((position) => ({ ...play, output: [[position, position]] }));
+    return checkCursors([...records, { ...play, ...last }], entries);
+  };
+  for (const right of [[], [10, 11, 13, 14], [11, 13], [13, 11], [14]]) {
+    assert.equal(handed(right), []);
+  }
+  assert.equal(handed([10, 13]), ['client 3 was handed 13 of stream 1, not 11']);
+  assert.equal(handed([11, 11, 13]), ['client 3 was handed 11 of stream 1, not 13']);
+  assert.equal(handed([12]), ['client 3 was handed 12 of stream 1, not one of its entries']);
+  assert.equal(handed([10, 13], { outcome: 'unknown' }), [], 'it died while it read');
+  assert.equal(handed([10, 13], { outcome: 'unknown', client: 2 }).length, 1);
+  assert.is(wrongPlayback(entries, 1, [10, 11, 13, 14]), undefined);
+  for (const wrong of [
+    [10, 11, 13],
+    [10, 13, 11, 14],
+    [10, 11, 13, 14, 14],
+  ])
+    assert.ok(wrongPlayback(entries, 1, wrong));
+});
+
+stress.run();

@@ -1,0 +1,121 @@
+import type { Position } from '../../../runtime/log/log-entry.ts';
+import type { StreamCursor } from '../../../runtime/shared-log.ts';
+import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
+import { rest } from '../../../shared-memory/testing/within.ts';
+import { ENTRY_BYTES_MAX, ENTRY_BYTES_MIN, payloadOf, STREAMS, valueIn } from './log-entries.ts';
+import { type Found, foundIn, type LogCall, type Played } from './log-history.ts';
+import { isTangoError, ObjectClient, type ObjectClientOptions } from './object-client.ts';
+
+const SYNC_CHANCE = 0.2;
+/** Most reads look near the tail, where entries are being written. */
+const NEAR = 32;
+/** Lanes rest between operations, so that threads start quickly although cores are few. */
+const GOES_ON_CHANCE = 0.5;
+const REST_MS = 1;
+const REST_MS_SPREAD = 6;
+/** A new cursor begins at most so far below the tail. */
+const RECENT = 200;
+/** Entries of one playback: the others come with the next one. */
+const PLAYED_MAX = { awaited: 8, blocking: 64 };
+/** Thrown through a playback: the entry is the next one again. */
+const ENOUGH = Symbol('enough entries');
+
+export class LogUser extends ObjectClient {
+  readonly #cursors = new Map<number, StreamCursor>();
+  /** Where the batch begins. */
+  #base: Position = 0;
+
+  static async open(options: ObjectClientOptions): Promise<LogUser> {
+    return new LogUser(options);
+  }
+
+  override start(): void {
+    this.#base = new SequencerMemory(this.options.tango.handle.buffers.sequencer).trimMark();
+    this.#cursors.clear();
+    super.start();
+  }
+
+  protected async step(): Promise<void> {
+    const { tango, random } = this.options;
+    const drawn = random.next();
+    const isSync = random.chance(SYNC_CHANCE);
+    if (drawn < 0.5) await this.#append(isSync);
+    else if (drawn < 0.7) await this.#look(isSync ? 'readSync' : 'read');
+    else if (drawn < 0.75) await this.#look(isSync ? 'fillSync' : 'fill');
+    else if (drawn < 0.95) await this.#play(random.pick(STREAMS), isSync);
+    else await this.perform({ kind: 'tail' } satisfies LogCall, () => tango.log.tailSync());
+    if (!random.chance(GOES_ON_CHANCE)) await rest(REST_MS + random.below(REST_MS_SPREAD));
+  }
+
+  protected state(): unknown {
+    return this.options.tango.log.tailSync();
+  }
+
+  #append(isSync: boolean): Promise<unknown> {
+    const { tango, random } = this.options;
+    const value = this.nextValue();
+    const bytes = ENTRY_BYTES_MIN + random.below(ENTRY_BYTES_MAX - ENTRY_BYTES_MIN + 1);
+    const streams = STREAMS.filter(() => random.chance(0.3));
+    return this.perform({ kind: 'append', value } satisfies LogCall, () =>
+      tango.log[isSync ? 'appendSync' : 'append'](payloadOf(value, bytes), { streams }),
+    );
+  }
+
+  #look(call: 'read' | 'readSync' | 'fill' | 'fillSync'): Promise<unknown> {
+    const position = this.#anyPosition();
+    return this.perform({ kind: 'read', position } satisfies LogCall, async (): Promise<Found> => {
+      try {
+        return foundIn(await this.options.tango.log[call](position));
+      } catch (error) {
+        if (isTangoError(error) && error.code === 'ERR_UNWRITTEN') return 'unwritten';
+        throw error;
+      }
+    });
+  }
+
+  /** Near the tail, anywhere in the batch, below it, or beyond the tail. */
+  #anyPosition(): Position {
+    const { tango, random } = this.options;
+    const tail = tango.log.tailSync();
+    const drawn = random.next();
+    if (drawn < 0.6) return Math.max(0, tail - 1 - random.below(NEAR));
+    if (drawn < 0.9) return this.#base + random.below(tail - this.#base + 1);
+    return drawn < 0.95 ? Math.max(0, this.#base - 1 - random.below(NEAR)) : tail + random.below(4);
+  }
+
+  #play(stream: number, isSync: boolean): Promise<unknown> {
+    const { log } = this.options.tango;
+    const cursor =
+      this.#cursors.get(stream) ??
+      log.stream(stream, Math.max(this.#base, log.tailSync() - RECENT));
+    this.#cursors.set(stream, cursor);
+    return this.perform({ kind: 'play', stream } satisfies LogCall, () =>
+      isSync ? playSync(cursor) : play(cursor),
+    );
+  }
+}
+
+async function play(cursor: StreamCursor): Promise<Played> {
+  const played: Played = [];
+  await cursor.sync();
+  while (played.length < PLAYED_MAX.awaited) {
+    const entry = await cursor.readnext();
+    if (entry === undefined) break;
+    played.push([entry.position, valueIn(entry.payload)]);
+  }
+  return played;
+}
+
+function playSync(cursor: StreamCursor): Played {
+  const played: Played = [];
+  cursor.syncSync();
+  try {
+    cursor.playSync(({ position, payload }) => {
+      if (played.length === PLAYED_MAX.blocking) throw ENOUGH;
+      played.push([position, valueIn(payload)]);
+    });
+  } catch (error) {
+    if (error !== ENOUGH) throw error;
+  }
+  return played;
+}

@@ -1,0 +1,48 @@
+/** Entry of a client thread of the kill stress: attaches and works until it is killed or stopped. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { Random } from '../../../actors/testing/simulation/random.ts';
+import type { LinkKind } from '../../../runtime/log/client-options.ts';
+import type { TangoHandle } from '../../../runtime/tango-handle.ts';
+import { monotonicMs } from '../../../shared-memory/real-time.ts';
+import { JournalWriter } from './journal.ts';
+import { CLIENTS, type ClientKind } from './object-clients.ts';
+
+export interface StressWorkerData {
+  readonly handle: TangoHandle;
+  readonly link: LinkKind;
+  readonly journal: SharedArrayBuffer;
+  readonly kind: ClientKind;
+  readonly seed: number;
+  readonly client: number;
+  readonly round: number;
+  readonly lanes: number;
+}
+
+export type StressCommand = 'stop' | 'start' | 'digest';
+export type StressReport = 'working' | 'stopped' | { readonly digest: string };
+
+const { handle, link, journal, kind, seed, ...work } = workerData as StressWorkerData;
+const report = (what: StressReport): void => parentPort?.postMessage(what);
+
+void start();
+
+async function start(): Promise<void> {
+  // The package loads in a third of the time, but the classes of the other clients are made of its sources.
+  const isPlain = kind === 'log' || kind === 'operations';
+  const { attach } = await (isPlain ? import('tangolog') : import('../../tango.ts'));
+  const tango = await attach(handle, { link });
+  const parts = {
+    tango,
+    journal: new JournalWriter(journal, monotonicMs),
+    random: new Random(seed),
+  };
+  const client = await (await CLIENTS[kind]()).open({ ...parts, ...work });
+  parentPort?.on('message', async (command: StressCommand) => {
+    if (command === 'digest') return report({ digest: await client.digest() });
+    if (command === 'start') return client.start();
+    await client.stop();
+    report('stopped');
+  });
+  client.start();
+  report('working');
+}
