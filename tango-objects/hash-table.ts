@@ -23,6 +23,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   undo: (() => void)[] | undefined;
   readonly #firstMax: number;
   readonly #first = new Map<K, number>();
+  /** The values of those keys once more: a read by number misses the cache twice. */
+  readonly #firstValues = new Map<K, V>();
   /** undefined: all keys are in the first Map. */
   #shards: Map<K, number>[] | undefined;
   readonly #entries = new EntryChunks<K, V>();
@@ -59,8 +61,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   }
 
   get(key: K): V | undefined {
-    const entry = this.#shards === undefined ? this.#first.get(key) : this.#find(key);
-    return entry === undefined ? undefined : this.#entries.value(entry);
+    const entry = this.#shards?.[shardOf(key)].get(key);
+    return entry === undefined ? this.#firstValues.get(key) : this.#entries.value(entry);
   }
 
   /** The version that was set with the value; undefined: the key is absent. */
@@ -79,10 +81,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   }
 
   set(key: K, value: V, version: number, deadline = NEVER): void {
-    const entry = this.#shards === undefined ? this.#first.get(key) : this.#find(key);
+    const inShard = this.#shards?.[shardOf(key)].get(key);
+    const entry = inShard ?? this.#first.get(key);
     if (entry === undefined) return this.#add(key, value, version, deadline);
     this.undo?.push(this.#restorer(entry));
     this.#entries.change(entry, value, version, deadline);
+    if (inShard === undefined) this.#firstValues.set(key, value);
   }
 
   delete(key: K): boolean {
@@ -117,14 +121,16 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const entry = this.#end++;
     // As a Map keeps -0.
     this.#entries.put(entry, (key === 0 ? 0 : key) as K, value, version, deadline);
-    this.#file(key, entry);
+    this.#file(key, entry, value);
     this.undo?.push(() => this.#remove(key, --this.#end));
     this.#compact();
   }
 
-  #file(key: K, entry: number): void {
+  #file(key: K, entry: number, value: V): void {
     const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
     map.set(key, entry);
+    // A set has no values, and needs no room for them.
+    if (map === this.#first && value !== undefined) this.#firstValues.set(key, value);
     this.#size++;
   }
 
@@ -134,7 +140,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   }
 
   #remove(key: K, entry: number): void {
-    if (!this.#first.delete(key)) this.#shardOf(key).delete(key);
+    if (this.#first.delete(key)) this.#firstValues.delete(key);
+    else this.#shardOf(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
     // Not at the very limit, where the next key would need them again.
@@ -150,7 +157,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const version = entries.version(entry);
     const deadline = entries.deadline(entry);
     return () => {
-      if (entries.key(entry) === HOLE) this.#file(key, entry);
+      if (entries.key(entry) === HOLE) this.#file(key, entry, value);
+      else if (this.#first.has(key)) this.#firstValues.set(key, value);
       entries.put(entry, key, value, version, deadline);
       this.#start = Math.min(this.#start, entry);
     };

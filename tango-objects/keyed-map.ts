@@ -24,9 +24,15 @@ function isEncoded(id: KeyId): boolean {
  * apart from encoding such a key. Iteration is in the order in which keys were first set.
  */
 export class KeyedMap<K, V> implements VersionedEntries<K, V> {
-  #entries = new HashTable<KeyId, V>(MAP_MAX);
+  readonly #mapMax: number;
+  #entries: HashTable<KeyId, V>;
   /** Keys that are encoded, so that most need not be decoded. undefined: there was none. */
   #keys: GrowingMap<KeyId, K> | undefined;
+
+  constructor(mapMax = MAP_MAX) {
+    this.#mapMax = mapMax;
+    this.#entries = new HashTable(mapMax);
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -41,9 +47,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   }
 
   get(key: K): V | undefined {
-    // Here and in set(), the usual keys save a call.
-    const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
-    return this.#entries.get(isId ? key : keyIdOf(key));
+    return this.#entries.get(keyIdOf(key));
   }
 
   version(key: K): number | undefined {
@@ -59,6 +63,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   }
 
   set(key: K, value: V, version = 0, deadline?: number): void {
+    // The usual keys save a call.
     const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
     const id = isId ? key : keyIdOf(key);
     if (id !== key && isEncoded(id)) {
@@ -76,7 +81,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
 
   clear(): void {
     const before = this.#entries;
-    this.#entries = new HashTable(MAP_MAX);
+    this.#entries = new HashTable(this.#mapMax);
     this.#entries.undo = before.undo;
     this.#keys = undefined;
     before.undo?.push(() => {

@@ -35,7 +35,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
     return kind === ADD ? { add: value } : { delete: value };
   }
 
-  readonly #members = new KeyedMap<T, true>();
+  readonly #members = new KeyedMap<T, undefined>();
 
   /** Linearizable, like every read; blocks only for an entry that its writer has not finished. */
   has(value: T): boolean {
@@ -119,7 +119,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
         return this.#members.delete(operation[1]);
       default:
         if (this.#members.has(operation[1])) return false;
-        this.#members.set(operation[1], true);
+        this.#members.set(operation[1], undefined);
         return true;
     }
   }
@@ -129,10 +129,10 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected restoring(): Restoring {
-    const members = new KeyedMap<T, true>();
+    const members = new KeyedMap<T, undefined>();
     return {
       take: (slice) => {
-        for (const value of slice as T[]) members.set(value, true);
+        for (const value of slice as T[]) members.set(value, undefined);
       },
       end: () => this.#members.become(members),
     };

@@ -105,7 +105,7 @@ function checkRange(
 }
 
 const KINDS: Record<string, () => Entries> = {
-  keyed: () => new KeyedMap(),
+  keyed: () => new KeyedMap(100),
   sorted: () => new SortedEntries<number, number>(compareKeys, 4),
 };
 

@@ -32,6 +32,7 @@ import { experiment as adapters } from './objects/adapters.bench.ts';
 import { experiment as cluster } from './objects/cluster.bench.ts';
 import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
+import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as ledgers } from './objects/ledgers.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
@@ -70,6 +71,7 @@ export const experiments: readonly Experiment[] = [
   registerViews,
   objects,
   elements,
+  expiry,
   namespace,
   ledgers,
   pool,

@@ -107,6 +107,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     'open, pause',
     'size of the checkpoint',
   ],
+  expiry: ['load, pause', 'memory', 'first read of a backlog', 'sweep', 'sweep, pause'],
   namespace: [
     'create',
     'set',

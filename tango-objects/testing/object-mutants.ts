@@ -1,5 +1,6 @@
 /** More rules that mutants.test.ts breaks: room, values in the log, history, objects. */
 import type { SeenMutation } from '../../runtime/testing/simulation/mutant-copy.ts';
+import { MAP_MUTANTS } from './map-mutants.ts';
 
 const COMMITS = 'tango-objects/testing/commit-rules';
 const CHECKPOINTS = 'tango-objects/testing/checkpoint-rules';
@@ -28,6 +29,7 @@ const JOBS = 'tango-objects/jobs/tango-jobs';
 const JOBS_TEST = 'tango-objects/testing/jobs';
 
 export const OBJECT_MUTANTS: readonly SeenMutation[] = [
+  ...MAP_MUTANTS,
   {
     what: 'a large record has effect although a checkpoint has passed its parts',
     file: LARGE,

@@ -4,17 +4,43 @@ import type { MapOptions } from '../../map-options.ts';
 import { TangoMap } from '../../tango-map.ts';
 import { MapModel, mapContract } from './map-contract.ts';
 import { call, type ObjectContract } from './object-contract.ts';
+import { type Entry, type Range, rangeOf, ranges } from './range-model.ts';
+
+type Index = 'remainder' | 'key' | 'digit';
+
+const digitsOf = (value: unknown): number[] => Array.from(String(value), Number);
 
 class IndexedMapModel extends MapModel {
-  find(index: 'remainder' | 'key', value: unknown): [unknown, unknown][] {
-    return this.entries().filter(([key, one]) => {
-      return index === 'key' ? key === value : Number(one) % 3 === value;
+  find(index: Index, value: unknown): Entry[] {
+    return this.rows(index).flatMap(([at, entry]) => (at === value ? [entry] : []));
+  }
+
+  range(range: Range & { index: Index }): Entry[] {
+    return rangeOf(this.rows(range.index), range);
+  }
+
+  count(range: Range & { index: Index }): number {
+    return this.range(range).length;
+  }
+
+  rows(index: Index): [unknown, Entry][] {
+    return this.entries().flatMap(([key, value]) => {
+      const all = { key: [key], remainder: [Number(value) % 3], digit: digitsOf(value) }[index];
+      return Array.from(new Set(all), (at): [unknown, Entry] => [at, [key, value]]);
     });
   }
 }
 
+const range = fc
+  .tuple(fc.constantFrom('remainder', 'key', 'digit'), ranges(fc.constantFrom(0, 1, 5, 'a')))
+  .map(([index, some]) => ({ index, ...some }));
+
 const options: MapOptions = {
-  indexes: { remainder: (value) => Number(value) % 3, key: (_value, key) => key },
+  indexes: {
+    remainder: (value) => Number(value) % 3,
+    key: (_value, key) => key,
+    digit: { each: digitsOf },
+  },
   codec: {
     encode: (value) => Buffer.from(JSON.stringify(value)),
     decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
@@ -28,7 +54,10 @@ export const indexedMapContract: ObjectContract<TangoMap, IndexedMapModel> = {
   options,
   model: IndexedMapModel,
   calls: fc.oneof(
-    { weight: 4, arbitrary: mapContract.calls },
+    { weight: 10, arbitrary: mapContract.calls },
+    { weight: 2, arbitrary: call('range', range) },
+    call('count', range),
+    call('find', fc.constant('digit'), fc.nat({ max: 9 })),
     call('find', fc.constant('remainder'), fc.nat({ max: 2 })),
     call('find', fc.constant('key'), fc.constantFrom('a', 1)),
   ),
@@ -40,6 +69,8 @@ export const indexedMapContract: ObjectContract<TangoMap, IndexedMapModel> = {
       inBody: [
         [['find', 'remainder', 1], 'xx.x'],
         [['find', 'key', 'b'], 'xx.x'],
+        [['range', { index: 'digit', gt: 5 }], 'xx.x'],
+        [['count', { index: 'key' }], 'xx.x'],
       ],
     },
   ],

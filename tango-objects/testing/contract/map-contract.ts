@@ -1,5 +1,6 @@
 /** What a map does: keys conflict one by one, `size` and iteration with every key. */
 import fc from 'fast-check';
+import type { ExpiryOptions } from '../../map-options.ts';
 import { TangoMap } from '../../tango-map.ts';
 import type { TangoSortedMap } from '../../tango-sorted-map.ts';
 import { type Call, call, type ObjectContract } from './object-contract.ts';
@@ -8,6 +9,8 @@ type Key = unknown;
 
 export class MapModel {
   readonly held = new Map<Key, unknown>();
+  /** For each key, whether it has a deadline. None passes during a test: see lapse(). */
+  readonly timed = new Map<Key, boolean>();
 
   get size(): number {
     return this.held.size;
@@ -33,54 +36,84 @@ export class MapModel {
     return [...this.held.values()];
   }
 
-  set(key: Key, value: unknown): void {
+  getMany(keys: Key[]): unknown[] {
+    return keys.map((key) => this.get(key));
+  }
+
+  expiresAt(key: Key): number | undefined {
+    return this.expires(key) ? DAY_MS : undefined;
+  }
+
+  expires(key: Key): boolean {
+    return this.timed.get(key) === true;
+  }
+
+  set(key: Key, value: unknown, options?: ExpiryOptions): void {
     this.held.set(key, value);
+    this.timed.set(key, options !== undefined);
+  }
+
+  touch(key: Key): boolean {
+    if (this.has(key)) this.timed.set(key, true);
+    return this.has(key);
+  }
+
+  lapse(key: Key): void {
+    this.delete(key);
   }
 
   delete(key: Key): boolean {
+    this.timed.delete(key);
     return this.held.delete(key);
   }
 
   clear(): void {
+    this.timed.clear();
     this.held.clear();
   }
 
-  setIfAbsent(key: Key, value: unknown): boolean {
+  setIfAbsent(key: Key, value: unknown, options?: ExpiryOptions): boolean {
     const isAbsent = !this.held.has(key);
-    if (isAbsent) this.held.set(key, value);
+    if (isAbsent) this.set(key, value, options);
     return isAbsent;
   }
 
   /** 0 is the version of no key: it is the position of the object's name. */
-  setIfVersion(key: Key, value: unknown, version: 0 | undefined): boolean {
-    return version === undefined && this.setIfAbsent(key, value);
+  setIfVersion(key: Key, value: unknown, version: 0 | undefined, options?: ExpiryOptions): boolean {
+    return version === undefined && this.setIfAbsent(key, value, options);
   }
 
   setIfUnchanged(key: Key, value: unknown): boolean {
-    this.held.set(key, value);
+    this.set(key, value);
     return true;
   }
 
-  double(key: Key): unknown {
+  double(key: Key, options?: ExpiryOptions): unknown {
     const value = 2 * Number(this.held.get(key) ?? 1);
-    this.held.set(key, value);
+    if (!this.setIfAbsent(key, value, options)) this.held.set(key, value);
     return value;
   }
 }
 
+const DAY_MS = 86_400_000;
+const ttl = fc.constantFrom(undefined, { ttlMs: DAY_MS });
 const value = fc.integer({ min: 0, max: 999 });
 
 /** Of each map, whatever its order. */
 export function mapCalls(key: fc.Arbitrary<Key>): fc.Arbitrary<Call> {
   return fc.oneof(
-    { weight: 4, arbitrary: call('set', key, value) },
+    { weight: 6, arbitrary: call('set', key, value, ttl) },
     { weight: 2, arbitrary: call('delete', key) },
     { weight: 2, arbitrary: call('get', key) },
     call('has', key),
-    call('setIfAbsent', key, value),
-    call('setIfVersion', key, value, fc.constantFrom(undefined, 0)),
+    call('setIfAbsent', key, value, ttl),
+    call('setIfVersion', key, value, fc.constantFrom(undefined, 0), ttl),
     call('setIfUnchanged', key, value),
-    call('double', key),
+    call('double', key, ttl),
+    call('touch', key, fc.constant(DAY_MS)),
+    call('lapse', key),
+    call('expires', key),
+    call('getMany', fc.array(key, { maxLength: 3 })),
     call('clear'),
     call('size'),
     call('entries'),
@@ -99,19 +132,32 @@ export function composedOfMap(map: TangoMap | TangoSortedMap) {
       map.setSync(key, value);
       return true;
     },
-    double: (key: Key): unknown => map.updateSync(key, (old) => 2 * Number(old ?? 1)),
+    double: (key: Key, options?: ExpiryOptions): unknown =>
+      map.updateSync(key, (old) => 2 * Number(old ?? 1), options),
+    expires: (key: Key): boolean => map.expiresAt(key) !== undefined,
+    /** The key gets a deadline that has long passed, and a read finds that. */
+    lapse: (key: Key): unknown => {
+      map.deleteSync(key);
+      void map.importEntry(key, 0, 1);
+      return map.get(key);
+    },
   };
 }
 
-export function setsInMap([method]: Call): boolean {
-  return method === 'set';
+export function setsInMap([method]: Call, result: unknown): boolean {
+  return method === 'set' || (method === 'touch' && result === true);
+}
+
+export function observeMap(map: TangoMap | TangoSortedMap | MapModel): unknown {
+  const timed = [...map.keys()].filter((key) => map.expiresAt(key) !== undefined);
+  return [map.size, [...map.entries()], timed];
 }
 
 export const mapContract: ObjectContract<TangoMap, MapModel> = {
   name: 'map',
   type: TangoMap,
   model: MapModel,
-  observe: (map) => [map.size, [...map.entries()]],
+  observe: observeMap,
   calls: mapCalls(fc.constantFrom('a', 'b', '__proto__', 1)),
   composed: composedOfMap,
   sets: setsInMap,
@@ -142,6 +188,20 @@ export const mapContract: ObjectContract<TangoMap, MapModel> = {
         [['double', 'a'], 'xx...x'],
         [['set', 'a', 3], '......'],
         [['clear'], '......'],
+      ],
+    },
+    {
+      given: [['set', 'a', 1, { ttlMs: DAY_MS }]],
+      meanwhile: [
+        ['touch', 'a', DAY_MS],
+        ['touch', 'b', DAY_MS],
+        ['set', 'b', 2, { ttlMs: DAY_MS }],
+      ],
+      inBody: [
+        [['expires', 'a'], 'x..'],
+        [['touch', 'a', DAY_MS], 'x..'],
+        [['getMany', ['c', 'b']], '..x'],
+        [['set', 'a', 3, { ttlMs: DAY_MS }], '...'],
       ],
     },
   ],

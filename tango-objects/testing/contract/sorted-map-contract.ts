@@ -1,18 +1,16 @@
 /** What a sorted map does: as a map, in the order of its keys; ranges conflict with every change. */
 import fc from 'fast-check';
 import { TangoSortedMap } from '../../tango-sorted-map.ts';
-import { composedOfMap, MapModel, mapCalls, mapContract, setsInMap } from './map-contract.ts';
+import {
+  composedOfMap,
+  MapModel,
+  mapCalls,
+  mapContract,
+  observeMap,
+  setsInMap,
+} from './map-contract.ts';
 import { call, type ObjectContract } from './object-contract.ts';
-
-type Entry = [key: unknown, value: unknown];
-type Key = string | number;
-
-interface Range {
-  readonly gte?: Key;
-  readonly lt?: Key;
-  readonly reverse?: boolean;
-  readonly limit?: number;
-}
+import { type Bound, type Entry, isBelow, type Range, rangeOf, ranges } from './range-model.ts';
 
 class SortedMapModel extends MapModel {
   override entries(): Entry[] {
@@ -27,11 +25,28 @@ class SortedMapModel extends MapModel {
     return this.entries().map(([, value]) => value);
   }
 
-  range({ gte, lt, reverse = false, limit }: Range): Entry[] {
-    const found = this.entries().filter(([key]) => {
-      return !(gte !== undefined && isBelow(key, gte)) && (lt === undefined || isBelow(key, lt));
-    });
-    return (reverse ? found.reverse() : found).slice(0, limit);
+  range(range: Range): Entry[] {
+    return this.seek(range);
+  }
+
+  seek(range: Range, from?: Bound): Entry[] {
+    return rangeOf(
+      this.entries().map((entry) => [entry[0], entry]),
+      range,
+      from,
+    );
+  }
+
+  count(range: Range): number {
+    return this.range(range).length;
+  }
+
+  rank(key: unknown): number | undefined {
+    return this.has(key) ? this.keys().indexOf(key) : undefined;
+  }
+
+  override clear(range: Range = {}): void {
+    for (const [key] of this.range(range)) this.delete(key);
   }
 
   first(): Entry | undefined {
@@ -51,32 +66,34 @@ class SortedMapModel extends MapModel {
   }
 }
 
-/** Numbers stand before strings. */
-function isBelow(one: unknown, other: unknown): boolean {
-  if (typeof one !== typeof other) return typeof one === 'number';
-  return (one as Key) < (other as Key);
-}
-
-const key = fc.constantFrom<Key[]>('a', 'b', 'ba', '__proto__', 10, 9, -1);
-const range = fc.record(
-  { gte: key, lt: key, reverse: fc.boolean(), limit: fc.nat({ max: 3 }) },
-  { requiredKeys: [], noNullPrototype: true },
-);
+const key = fc.constantFrom<Bound[]>('a', 'b', 'ba', '__proto__', 10, 9, -1);
+const range = ranges(key);
 
 export const sortedMapContract: ObjectContract<TangoSortedMap, SortedMapModel> = {
   name: 'sorted map',
   type: TangoSortedMap,
   model: SortedMapModel,
-  observe: (map) => [map.size, [...map.entries()]],
+  observe: observeMap,
   calls: fc.oneof(
-    { weight: 4, arbitrary: mapCalls(key) },
+    { weight: 12, arbitrary: mapCalls(key) },
     call('range', range),
+    call('seek', range, key),
+    call('count', range),
+    call('clear', range),
+    call('rank', key),
     call('first'),
     call('last'),
     call('floor', key),
     call('ceiling', key),
   ),
-  composed: composedOfMap,
+  composed: (map) => ({
+    ...composedOfMap(map),
+    seek: (options: Range, from: Bound): Entry[] => {
+      const entries = map.range(options);
+      entries.seek(from);
+      return [...entries];
+    },
+  }),
   sets: setsInMap,
   conflicts: [
     ...mapContract.conflicts,
@@ -95,7 +112,18 @@ export const sortedMapContract: ObjectContract<TangoSortedMap, SortedMapModel> =
         [['last'], 'xx.x'],
         [['range', { gte: 'e' }], 'xx.x'],
         [['range', { limit: 0 }], 'xx.x'],
+        [['count', { gte: 'e' }], 'xx.x'],
+        [['rank', 'e'], 'xx.x'],
+        [['clear', { gte: 'd' }], '....'],
       ],
+    },
+    {
+      given: [['set', 'c', 1]],
+      meanwhile: [
+        ['clear', { prefix: 'c' }],
+        ['clear', { gt: 'c' }],
+      ],
+      inBody: [[['get', 'c'], 'x.']],
     },
   ],
   holders: (mapContract.holders ?? []).map((holder) => {
