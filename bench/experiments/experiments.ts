@@ -36,6 +36,7 @@ import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as ledgers } from './objects/ledgers.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
+import { experiment as redis } from './objects/redis.bench.ts';
 import {
   firstCalls,
   objectIncrement,
@@ -76,6 +77,7 @@ export const experiments: readonly Experiment[] = [
   ledgers,
   pool,
   adapters,
+  redis,
   corfuStore,
   corfuSmr,
   waits,

@@ -121,6 +121,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ledgers: ['append', 'read'],
   adapters: ['rate limit', 'session, read', 'session, changed'],
   pool: ['empty task', 'task with a transaction'],
+  redis: ['get', 'set', 'increment', 'job'],
   'corfu-store': ['multi-get', 'multi-get, reads', 'multi-put', 'multi-put, appends'],
   'corfu-smr': ['executed'],
   waits: [

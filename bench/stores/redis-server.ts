@@ -17,7 +17,9 @@ const VERSION_MIN = 7;
 const ANSWER_MS_MAX = 10_000;
 
 /** The program; half a sentence says what is missing, and how to get it. */
-export function findRedis(): { readonly program: string } | { readonly missing: string } {
+export function findRedis(
+  clients: readonly string[] = [REDIS_CLIENT],
+): { readonly program: string } | { readonly missing: string } {
   const named = process.env.TANGOLOG_REDIS;
   const program = named ?? 'redis-server';
   const options = { encoding: 'utf8', timeout: ANSWER_MS_MAX } as const;
@@ -30,7 +32,7 @@ export function findRedis(): { readonly program: string } | { readonly missing: 
   if (Number(version) < VERSION_MIN) {
     return { missing: `${program} has version ${version}: it must be ${VERSION_MIN} at least` };
   }
-  if (isPeerInstalled(REDIS_CLIENT)) return { program };
+  if (clients.every(isPeerInstalled)) return { program };
   return { missing: 'its client is not installed: npm ci --prefix bench/peers installs it' };
 }
 
