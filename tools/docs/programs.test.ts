@@ -42,6 +42,22 @@ programs('run by themselves unless another one loads them, or Node is too old', 
   assert.equal(runnable([tasks, main]), [main]);
 });
 
+programs('are joined by their first lines, and those of a peer get nothing of tangolog', () => {
+  const fence = (marks: string, label: string, n: number): string =>
+    `<!-- before(${n}); -->\n\`\`\`js ${marks}\n// ${label}\nconsole.log(${n}); // ${n}\n\`\`\`\n`;
+  const page = [1, 3]
+    .map((n) => fence('joined peer', 'a', n) + fence('joined', 'b', n + 1))
+    .join('');
+  const all = programsOf(page);
+  assert.equal(
+    all.map(({ claims }) => claims.join()),
+    ['1,3', '2,4'],
+  );
+  assert.match(all[0].text, /^before\(1\).*log\(1\).*before\(3\).*log\(3\)/s);
+  assert.is(all[1].text.split('\n')[18], 'console.log(4); // 4', 'at its line of the page');
+  assert.equal(runnable(all), [all[1]]);
+});
+
 programs('print what they claim, in whole lines and in order', () => {
   const output = 'one\n[ 2 ]\nhttp://127.0.0.1:80/\nlast\n';
   assert.is(unmetClaim(['[ 2 ]', 'http://…/', 'last'], output), undefined);

@@ -14,7 +14,8 @@
  * another program of the page loads it, it runs there alone.
  *
  * Marks behind the language: `endless` is a program that goes on for ever, as a feed does; `node-22.12` one
- * that needs that version.
+ * that needs that version; `peer` one that needs another store, and is run by bench/stores/guides.test.ts.
+ * Fences that are marked `joined` and have the same first line are one program.
  */
 export interface Program {
   /** Of the opening fence, from 1. */
@@ -29,6 +30,7 @@ export interface Program {
   readonly isEndless: boolean;
   /** Of Node, such as `22.12`. */
   readonly since: string;
+  readonly needsPeer: boolean;
 }
 
 /** A line of the surroundings. */
@@ -39,18 +41,39 @@ const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
 
 export function programsOf(page: string): Program[] {
   const programs: Program[] = [];
+  /** The places in `programs` of those that are joined, by their first lines. */
+  const begun = new Map<string, number>();
   for (const match of page.matchAll(FENCE)) {
     const [all, around = '', language, marks, body] = match;
     if (language !== 'js' && language !== 'ts') continue;
     const start = match.index + all.length - body.length - '```'.length;
     const line = page.slice(0, start).split('\n').length - 1;
+    const hidden = around
+      .replace(MORE_CLAIMS, '')
+      .trim()
+      .replace(/\s*\n\s*/g, ' ');
+    const claims = [...body.matchAll(CLAIM), ...around.matchAll(MORE_CLAIMS)].map(([, claim]) =>
+      claim.trim(),
+    );
+    if (marks.includes(' joined')) {
+      const [label] = body.split('\n');
+      const at = begun.get(label);
+      if (at !== undefined) {
+        const before = programs[at];
+        const gap = '\n'.repeat(line + 1 - before.text.split('\n').length);
+        const text = `${before.text}${hidden}${gap}${body}`;
+        programs[at] = { ...before, text, claims: [...before.claims, ...claims] };
+        continue;
+      }
+      begun.set(label, programs.length);
+    }
+    const needsPeer = marks.includes(' peer');
     programs.push({
       line,
       name: FILE_NAME.exec(body)?.[1] ?? `line-${line}.m${language}`,
-      text: `${surroundings(around.replace(MORE_CLAIMS, ''), body)}${'\n'.repeat(line)}${body}`,
-      claims: [...body.matchAll(CLAIM), ...around.matchAll(MORE_CLAIMS)].map(([, claim]) =>
-        claim.trim(),
-      ),
+      text: `${needsPeer ? hidden : surroundings(hidden, body)}${'\n'.repeat(line)}${body}`,
+      claims,
+      needsPeer,
       isEndless: marks.includes(' endless'),
       since: /(?<= node-)[\d.]+/.exec(marks)?.[0] ?? '0',
     });
@@ -58,18 +81,17 @@ export function programsOf(page: string): Program[] {
   return programs;
 }
 
-/** Those that no other program of the page loads, and that this version of Node runs. */
+/** Those that no other program of the page loads, that need no other store, and that this version of Node runs. */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.m?ts$/, '')}.`));
   const isOld = ({ since }: Program): boolean =>
     since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
-  return programs.filter((program) => !isLoaded(program) && !isOld(program));
+  return programs.filter((program) => !isLoaded(program) && !isOld(program) && !program.needsPeer);
 }
 
 /** In one line. */
-function surroundings(around: string, body: string): string {
-  const own = around.trim().replace(/\s*\n\s*/g, ' ');
+function surroundings(own: string, body: string): string {
   const written = `${own}\n${body}`;
   if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return own;
   const names = "import { attach, open, TangoError, TangoObject } from 'tangolog';";
