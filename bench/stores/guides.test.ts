@@ -1,5 +1,5 @@
 /**
- * The other side of the guides in docs/moving/, against the real stores: the ten things print what they claim,
+ * The other side of docs/moving/, against the real stores: the ten things print what they claim,
  * and what they leave, with some awkward data, comes through `tangolog import`. A store that is not installed
  * (`npm ci --prefix bench/peers`) is skipped.
  */

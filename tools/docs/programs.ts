@@ -81,7 +81,7 @@ export function programsOf(page: string): Program[] {
   return programs;
 }
 
-/** Those that no other program of the page loads, that need no other store, and that this version of Node runs. */
+/** Those that no other program of the page loads, that need no peer, and that this version of Node runs. */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.m?ts$/, '')}.`));

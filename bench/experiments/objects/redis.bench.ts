@@ -1,5 +1,5 @@
 /**
- * What a service asks of Redis and BullMQ, by their own commands, beside the same in tangolog. One thread makes
+ * What a service asks of Redis and BullMQ, by their own commands, beside tangolog. One thread makes
  * the calls and does the jobs; Redis is a process of its own behind a local socket. The store `redis` of the
  * workloads is something else: a log in a stream, with a view in each client.
  */
