@@ -3,11 +3,13 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { someOf } from '../../shared-memory/testing/amounts.ts';
+import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
-const { PAGE } = process.env;
+const { PAGE, SUITES } = process.env;
+/** Each program of an adapter starts threads with a framework: too much for `npm test`. */
+const WITH_ADAPTERS = IS_LONG || SUITES === '1' || PAGE !== undefined;
 
 const docs = suite('docs');
 
@@ -16,7 +18,7 @@ docs('install the repository that package.json names', () => {
 });
 
 const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
-  .filter((name) => name.endsWith('.md'))
+  .filter((name) => name.endsWith('.md') && (WITH_ADAPTERS || !name.startsWith('adapters')))
   .map((name) => `docs/${name}`);
 testPages(
   docs,

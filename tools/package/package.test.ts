@@ -139,8 +139,8 @@ packed('has types for both kinds of module, without extra settings', async () =>
 
 packed('has types that compilers from 5.4 on can read, whatever their settings', () => {
   const unreadable = [
-    // Typed arrays and iterators have got parameters since.
-    /\b(?:\w+\dArray|\w+Iterator)<[^<>]*(?:ArrayBuffer\w*|, \w+)>/,
+    // Typed arrays and the built-in iterators have got parameters since.
+    /\b(?:\w+\dArray|\w*IterableIterator)<[^<>]*(?:ArrayBuffer\w*|, \w+)>/,
     // Needs esModuleInterop, which commonjs did not have by default.
     /^import (?:type )?\w+(?:, .*)? from ['"]node:/m,
   ];
