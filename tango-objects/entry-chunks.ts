@@ -2,7 +2,7 @@
  * Numbered entries in chunks that are copied on write. A cursor keeps the chunks as they were, and nothing
  * keeps the cursor: an abandoned one costs a copy of each chunk that is changed afterwards, once.
  */
-import { type Cursor, NEVER } from './versioned-entries.ts';
+import { type Cursor, dueInRow, NEVER } from './versioned-entries.ts';
 
 const CHUNK_BITS = 9;
 const CHUNK = 2 ** CHUNK_BITS;
@@ -163,7 +163,10 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
     for (let entry = this.#next; entry < end; entry++) {
       const deadlines = this.#deadlines[entry >> CHUNK_BITS];
       const deadline = deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
-      if (deadline <= now) continue;
+      if (deadlines !== undefined && deadline <= now) {
+        entry += dueInRow(deadlines, (entry & IN_CHUNK) + 1, 1, now);
+        continue;
+      }
       const chunk = this.#items[entry >> CHUNK_BITS];
       const at = WORDS * (entry & IN_CHUNK);
       if (chunk[at] === HOLE) continue;

@@ -4,19 +4,21 @@ import type { RangeCursor } from './range-cursor.ts';
 import { type Cursor, TIMELESS } from './versioned-entries.ts';
 
 /** A read that meets a backlog leaves the rest of it to the sweep. */
-const FOUND_MAX = 1024;
+const FOUND_MAX = 128;
+const FOUND_IN_BODY_MAX = 1024;
 
 export class MapMoment<K> {
   readonly #expiry: MapExpiry<K> | undefined;
   readonly #now: number;
   /** Found due since the last report(). */
   #due: DueEntry<K>[] = [];
-  #room = FOUND_MAX;
+  #room: number;
 
   /** Without `expiry` nothing is due. */
   constructor(expiry: MapExpiry<K> | undefined) {
     this.#expiry = expiry;
     this.#now = expiry === undefined ? TIMELESS : expiry.time.now();
+    this.#room = expiry?.time.body === undefined ? FOUND_MAX : FOUND_IN_BODY_MAX;
   }
 
   /** Whether the entry is left out. */

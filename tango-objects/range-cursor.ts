@@ -2,7 +2,7 @@
 import { compareKeys } from './key-order.ts';
 import { isAbove, isBelow, type KeyRange } from './key-range.ts';
 import type { SortedNode } from './sorted-node.ts';
-import type { Cursor } from './versioned-entries.ts';
+import { type Cursor, dueInRow } from './versioned-entries.ts';
 
 /** How to read the keys of a tree. */
 export interface RowShape {
@@ -65,11 +65,14 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
   }
 
   advance(now: number): boolean {
-    for (let { left } = this; left > 0; left--) {
+    const step = this.#isReverse ? -1 : 1;
+    while (this.left > 0) {
       const rank = this.#isReverse ? --this.place : this.place++;
       if (rank < this.#leafFrom || rank >= this.#leafTo) this.#descend(rank);
       this.#row = rank - this.#leafFrom;
-      if (this.deadline > now) return true;
+      const { deadlines } = this.#leaf;
+      if (deadlines === undefined || deadlines[this.#row] > now) return true;
+      this.place += step * Math.min(this.left, dueInRow(deadlines, this.#row + step, step, now));
     }
     return false;
   }

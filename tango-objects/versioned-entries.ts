@@ -50,3 +50,18 @@ export function* allOf<K, V, T>(
 ): IterableIterator<T> {
   while (cursor.advance(TIMELESS)) yield pick(cursor);
 }
+
+/**
+ * How many deadlines in a row are due, from an index on, in steps of 1 or -1. A function by itself, which is
+ * compiled soon: a read may have to pass a million.
+ */
+export function dueInRow(
+  deadlines: readonly number[],
+  from: number,
+  step: number,
+  now: number,
+): number {
+  let at = from;
+  while (at >= 0 && at < deadlines.length && deadlines[at] <= now) at += step;
+  return Math.abs(at - from);
+}
