@@ -28,14 +28,17 @@ bench.before.each(() => {
 
 bench.after.each(() => rmSync(folder, { recursive: true }));
 
-bench('keeps what has ended when all processes of a terminal are interrupted', async () => {
-  await interrupt(['random-read', ON_DISK, ON_DISK], (pid) => {
-    // Whatever happens to the command from now on.
+inLongRun(bench)(
+  'keeps what has ended when all processes of a terminal are interrupted',
+  async () => {
+    await interrupt(['random-read', ON_DISK, ON_DISK], (pid) => {
+      // Whatever happens to the command from now on.
+      assert.equal(namesIn(json), ['random-read']);
+      process.kill(-pid, 'SIGINT');
+    });
     assert.equal(namesIn(json), ['random-read']);
-    process.kill(-pid, 'SIGINT');
-  });
-  assert.equal(namesIn(json), ['random-read']);
-});
+  },
+);
 
 inLongRun(bench)('leaves older results when it is ended before it has any', async () => {
   writeFileSync(json, 'older ones');

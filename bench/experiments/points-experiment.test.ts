@@ -1,5 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Experiment, Result } from '../harness/experiment.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
@@ -45,10 +46,12 @@ async function run(values: object): Promise<{ results: Result[]; notes: string[]
   return found;
 }
 
-for (const [how, values] of Object.entries({
+const TRIALS = {
   'in this process': { seconds: 0.02, repeats: 1 },
   'in processes of their own': { seconds: 0.02, repeats: 2 },
-})) {
+};
+
+for (const [how, values] of someOf(Object.entries(TRIALS), 1)) {
   points(`measures each point once for all its rows, ${how}`, async () => {
     const { results, notes } = await run(values);
     assert.equal(

@@ -1,7 +1,7 @@
 /** What the workload asks of every store: otherwise their figures would not be of the same thing. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { openAccess } from '../workloads/clients/object-client.ts';
 import { objects, STORES } from '../workloads/objects.ts';
@@ -98,11 +98,14 @@ for (const store of someOf(STORES, 2)) {
   }
 
   if (canDo({ durability: 'disk' })) {
-    stores(`${store}: is measured in threads, with every write on the disk`, async () => {
-      const knobs = { store, durability: 'disk', clients: 2, keys: WRITES };
-      const { notes } = await runTiny(objects, knobs);
-      assert.match(notes[1], /on the disk before an operation ends/);
-    });
+    inLongRun(stores)(
+      `${store}: is measured in threads, with every write on the disk`,
+      async () => {
+        const knobs = { store, durability: 'disk', clients: 2, keys: WRITES };
+        const { notes } = await runTiny(objects, knobs);
+        assert.match(notes[1], /on the disk before an operation ends/);
+      },
+    );
   }
 }
 

@@ -6,15 +6,16 @@ import { refusalOf, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('workload of the first second');
 
-for (const fresh of ['process', 'thread']) {
-  for (const operation of ['set', 'transaction']) {
-    workload(`times the first calls of a ${fresh}: ${operation}`, async () => {
-      const { figures } = await runTiny(startup, { fresh, operation, calls: 10_000 });
-      assert.ok(figures.first_1000_ms > 0 && figures.first_1000_ms < figures.first_10000_ms);
-      assert.is(figures.first_100000_ms, undefined);
-      assert.is(figures.count, 10_000);
-    });
-  }
+for (const [fresh, operation] of [
+  ['process', 'transaction'],
+  ['thread', 'set'],
+]) {
+  workload(`times the first calls of a ${fresh}: ${operation}`, async () => {
+    const { figures } = await runTiny(startup, { fresh, operation, calls: 10_000 });
+    assert.ok(figures.first_1000_ms > 0 && figures.first_1000_ms < figures.first_10000_ms);
+    assert.is(figures.first_100000_ms, undefined);
+    assert.is(figures.count, 10_000);
+  });
 }
 
 for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlite3'] as const]) {

@@ -108,7 +108,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     what: 'a trim is not told to the unit that is being rebuilt',
     file: 'runtime/log/chain',
     edits: [['(yield* forgetInCopies(chain)) && ', '']],
-    seenBy: seedsFrom(337),
+    seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*trimmed during a rebuild/],
   },
   {
     what: 'a spare is not claimed',

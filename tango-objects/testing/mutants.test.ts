@@ -1,5 +1,6 @@
 /** The test of the tests: each rule is broken in a copy of the compiled sources, and a test has to see it. */
 import { suite } from 'uvu';
+import { JOURNAL_MUTANTS } from '../../runtime/journal/testing/journal-mutants.ts';
 import { LOG_MUTANTS } from '../../runtime/testing/log-mutants.ts';
 import { RECOVERY_MUTANTS } from '../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
@@ -9,10 +10,11 @@ import { OBJECT_MUTANTS } from './object-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
+  ...COMMIT_MUTANTS,
   ...LOG_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...ANOMALY_MUTANTS,
-  ...COMMIT_MUTANTS,
+  ...JOURNAL_MUTANTS,
   ...OBJECT_MUTANTS,
 ]);
 mutants.run();

@@ -19,9 +19,13 @@ import { ASKS_WHAT_IS_OPEN, emitEvent, NEXT_FILE } from './test-events.ts';
 const files = process.argv.splice(2);
 /** Linux counts so, on whatever processor. */
 const TICKS_A_SECOND = 100;
+const MAPPED_BYTES_MAX = 2 ** 30;
 
 // Most tests end so soon that optimizing their code takes longer than it saves: a quarter of the short run.
-if (process.env.LONG !== '1') setFlagsFromString('--interrupt-budget=1000000');
+// Later versions of Node have no such flag.
+if (process.env.LONG !== '1' && process.version.startsWith('v20.')) {
+  setFlagsFromString('--interrupt-budget=1000000');
+}
 
 // uvu reads this once when it is loaded, and then leaves the start of the tests to us.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
@@ -49,7 +53,7 @@ for (const file of files) {
   await once(process, 'beforeExit');
   if (process.exitCode) break;
   // Linux starts no process for one that has mapped too much, and closed logs count until they are collected.
-  collectGarbage();
+  if (process.memoryUsage().arrayBuffers > MAPPED_BYTES_MAX) collectGarbage();
   endFile();
   emitEvent(NEXT_FILE);
   process.stdout.write(NEXT_FILE);

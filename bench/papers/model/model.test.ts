@@ -1,5 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { commandRate } from './command-loads.ts';
 import { appendRate, latencyOf, sealLatency, tokenRate } from './log-loads.ts';
 import { ModelLog } from './model-log.ts';
@@ -81,6 +82,10 @@ model('is slower where transactions concern several nodes, with a log and with l
     const none = rates({ ...crossing(0, 2), units }, TANGO).tookEffect;
     assert.ok(rates({ ...crossing(100, 2), units }, TANGO).tookEffect < none);
   }
+});
+
+inLongRun(model)('is slower where all nodes change one map', () => {
+  const units = 4;
   const apart = transactionRates(ownMaps(4, units), TANGO).tookEffect;
   assert.ok(transactionRates({ ...commonMap(100), units }, TANGO).tookEffect < apart);
 });

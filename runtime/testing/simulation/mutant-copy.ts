@@ -91,23 +91,27 @@ class MutantCopy {
 
   #editModule(name: string, edits: Mutation['edits']): void {
     const path = join(this.#folder, name + EXTENSION);
-    let text = readFileSync(path, 'utf8');
+    const text = readFileSync(path, 'utf8');
     if (!this.#before.has(path)) this.#before.set(path, text);
-    for (const [from, to, where] of edits) {
-      const pieces = text.split(from);
-      const isFound = where === 'everywhere' ? pieces.length > 1 : pieces.length === 2;
-      if (!isFound) throw new Error(`${name} should have once: ${from}`);
-      text = pieces.join(to);
-    }
-    writeFileSync(path, text);
+    writeFileSync(path, edited(name, text, edits));
   }
 }
 
+/** Throws where the module has no such text. */
+function edited(name: string, original: string, edits: Mutation['edits']): string {
+  return edits.reduce((text, [from, to, where]) => {
+    const pieces = text.split(from);
+    const isFound = where === 'everywhere' ? pieces.length > 1 : pieces.length === 2;
+    if (!isFound) throw new Error(`${name} should have once: ${from}`);
+    return pieces.join(to);
+  }, original);
+}
+
 /** Runs a test of the copy in `folder`. `status` is null if it went on for too long. */
-async function runTest(folder: string, [test, words, own]: SeenBy, amounts: Environment) {
+async function runTest(folder: string, [test, words, own]: SeenBy) {
   const CASE = typeof words === 'string' ? words : undefined;
   // Some cases are in the long run alone.
-  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, ...amounts, ...own };
+  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, ...own };
   const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
   const patience = new Patience(TIMEOUT_MS, () => child.kill('SIGKILL'));
   let output = '';
@@ -136,11 +140,7 @@ interface Suite {
  * Defines the tests of these mutants; the short run breaks one rule. `MUTANT=words` chooses those with these
  * words in their name or their test, `VERBOSE=1` prints how they are seen.
  */
-export function testMutants(
-  mutants: Suite,
-  all: readonly SeenMutation[],
-  amounts: Environment = {},
-): void {
+export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void {
   const { MUTANT, VERBOSE } = process.env;
   const isNamed = ({ what, seenBy }: SeenMutation) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
   const chosen = MUTANT === undefined ? someOf(all, 1) : all.filter(isNamed);
@@ -149,13 +149,18 @@ export function testMutants(
   mutants.before(() => source.open());
   mutants.after(() => source.close());
 
-  mutants('the text of each rule is there to be edited', () => all.forEach(edit));
+  mutants('the text of each rule is there to be edited', () => {
+    for (const { file, edits } of all.flatMap((one) => [one, ...(one.with ?? [])])) {
+      for (const name of [file].flat())
+        edited(name, readFileSync(join(ROOT, name + EXTENSION), 'utf8'), edits);
+    }
+  });
 
   for (const mutant of chosen) {
     const { what, seenBy, andBy, isHarmless = false } = mutant;
     for (const by of andBy === undefined ? [seenBy] : [seenBy, andBy]) {
       mutants(`${by[0]} ${isHarmless ? 'accepts' : 'sees'} that ${what}`, async () => {
-        const { status, output } = await runTest(edit(mutant), by, amounts);
+        const { status, output } = await runTest(edit(mutant), by);
         if (VERBOSE) console.log(`${what}\n${output}`);
         const expected = by[1] instanceof RegExp ? by[1] : /FAIL/;
         const isSeen = status !== null && status !== 0 && expected.test(output);
@@ -167,7 +172,7 @@ export function testMutants(
 
   // The run itself has all tests of the original; this one shows that its copy is whole.
   inLongRun(mutants)('the original passes where a mutant fails', async () => {
-    const { status, output } = await runTest(source.edit(), all[0].seenBy, amounts);
+    const { status, output } = await runTest(source.edit(), all[0].seenBy);
     if (status !== 0) throw new Error(output);
   });
 }

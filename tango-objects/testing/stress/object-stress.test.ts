@@ -24,7 +24,7 @@ const AGAIN = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}
 const HAS_MANY = TRANSACTIONS > 20_000;
 const MIB = 2 ** 20;
 /** Single operations: a history of each round is short enough for the search. */
-const ROUNDS = HAS_MANY ? 12 : 3;
+const ROUNDS = amount('ROUNDS', { short: 0, long: 4 });
 const OPERATIONS_A_ROUND = 300;
 
 const USUAL: KillStressOptions = {

@@ -1,9 +1,4 @@
-/**
- * Each promise of a log on disk is broken in a copy of the compiled sources, and a test has to name what is
- * wrong. MUTANT= chooses those whose name contains it, VERBOSE=1 prints what was seen.
- */
-import { suite } from 'uvu';
-import { type SeenMutation, testMutants } from '../../testing/simulation/mutant-copy.ts';
+import type { SeenMutation } from '../../testing/simulation/mutant-copy.ts';
 
 const SIMULATION = 'runtime/journal/testing/simulation/kept-simulation';
 const IMAGES = 'runtime/journal/testing/crash-images';
@@ -15,13 +10,15 @@ const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
 const STORE = 'runtime/journal/kept-store';
+/** The first of them see every mutant that they can see. */
+const AMOUNTS = { SEEDS: '400', IMAGES: '4000' };
 
-const MUTANTS: readonly SeenMutation[] = [
+export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a batch is not synced',
     file: WRITER,
     edits: [['this.#file.sync();', '']],
-    seenBy: [SIMULATION, /the store is damaged/],
+    seenBy: [SIMULATION, /the store is damaged/, AMOUNTS],
   },
   {
     what: 'the name of a new store is not synced',
@@ -32,13 +29,13 @@ const MUTANTS: readonly SeenMutation[] = [
         'folder.rename(NEW_NAME, STORE_NAME);',
       ],
     ],
-    seenBy: [IMAGES, /a store that was there is there/],
+    seenBy: [IMAGES, /a store that was there is there/, AMOUNTS],
   },
   {
     what: 'records have no checksum',
     file: 'runtime/journal/batch',
     edits: [['return recordsChecksum(whole) ===', 'return true || recordsChecksum(whole) ===']],
-    seenBy: [IMAGES, /nothing comes after the end|what is read is what was written/],
+    seenBy: [IMAGES, /nothing comes after the end|what is read is what was written/, AMOUNTS],
   },
   {
     what: 'a header has no checksum',
@@ -50,31 +47,35 @@ const MUTANTS: readonly SeenMutation[] = [
     what: 'a sync that has failed is tried again',
     file: WRITER,
     edits: [['this.#file.sync();', 'try { this.#file.sync(); } catch { this.#file.sync(); }']],
-    seenBy: [SIMULATION, /the store is damaged|what was told is there|no position is given twice/],
+    seenBy: [
+      SIMULATION,
+      /the store is damaged|what was told is there|no position is given twice/,
+      AMOUNTS,
+    ],
   },
   {
     what: 'a prefix is trimmed before the disk has what replaces it',
     file: 'runtime/log/chain',
     edits: [['yield* untilKept(client, client.tail());', ';']],
-    seenBy: [SIMULATION, /what replaces a trimmed prefix is there/],
+    seenBy: [SIMULATION, /what replaces a trimmed prefix is there/, AMOUNTS],
   },
   {
     what: 'the next process goes on where the disk ends',
     file: STORE,
     edits: [['const tail = end.mark + window;', 'const tail = end.mark;']],
-    seenBy: [SIMULATION, /no position is given twice/],
+    seenBy: [SIMULATION, /no position is given twice/, AMOUNTS],
   },
   {
     what: 'positions are granted before the disk says so',
     file: STORE,
     edits: [['writeOpened(file, shape, contents, first);', '']],
-    seenBy: [SIMULATION, /no position is given twice/],
+    seenBy: [SIMULATION, /no position is given twice/, AMOUNTS],
   },
   {
     what: 'results are told before the disk has them',
     file: 'runtime/log/kept',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],
-    seenBy: [SIMULATION, /what was told is there/],
+    seenBy: [SIMULATION, /what was told is there/, AMOUNTS],
   },
   {
     what: 'a lock is told before its release is on disk',
@@ -92,7 +93,7 @@ const MUTANTS: readonly SeenMutation[] = [
     what: 'what is written after the end of a log counts as kept',
     file: JOURNAL,
     edits: [['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.tell();']],
-    seenBy: [SIMULATION, /what was told is there/],
+    seenBy: [SIMULATION, /what was told is there/, AMOUNTS],
   },
   {
     what: 'the journal takes the pen from a caller that writes',
@@ -138,13 +139,6 @@ const MUTANTS: readonly SeenMutation[] = [
         'this.segments.trimmedTo(head.trimMark);\n        writeWhole(this.#file, bytes, place);',
       ],
     ],
-    seenBy: [IMAGES, /FAIL/],
+    seenBy: [IMAGES, /FAIL/, AMOUNTS],
   },
 ];
-
-/** The first of them see every mutant that they can see. */
-const AMOUNTS = { SEEDS: '400', IMAGES: '4000' };
-
-const mutants = suite('mutants of a log on disk');
-testMutants(mutants, MUTANTS, AMOUNTS);
-mutants.run();
