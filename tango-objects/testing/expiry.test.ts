@@ -331,6 +331,20 @@ inEachMap('a bad lifetime is refused before anything is appended', async ({ tang
   assert.equal([...new Set(codes), tango.log.tailSync()], ['ERR_INVALID_ARGUMENT', tail]);
 });
 
+inLongRun(expiry)(
+  'a log that is full of small entries has room again once they are due',
+  async () => {
+    const map = await (await logs.open({ logBytes: 2 ** 20 })).map('m');
+    let keys = 0;
+    const add = () =>
+      Promise.all(Array.from({ length: 100 }, () => map.set(`192.168.100.${keys++}`, 1, TTL)));
+    while ((await codeOf(add)) !== 'ERR_LOG_FULL');
+    now += 100;
+    await until('all are swept', () => map.size === 0);
+    await add();
+  },
+);
+
 inLongRun(expiry)('a deadline takes a few bytes, and a backlog is never shown', async () => {
   const COUNT = 50_000;
   const tango = await logs.open({ logBytes: 2 ** 28 });

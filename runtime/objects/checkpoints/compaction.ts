@@ -324,8 +324,11 @@ export class Compaction {
     const states = this.#statesNow() + growth;
     const margin = growth > 0 ? this.#room.bytes * MARGIN_PART : 0;
     const isFitting = demand.bytes + states + margin <= this.#room.free();
+    const left = this.#room.freeForCheckpoint() - demand.bytes;
+    // Deleting a small entry takes more room than it frees until the next checkpoint: the reserve lends it.
+    const isLent = growth < 0 && left - states > this.#room.reserve / 2;
     // If no checkpoint fits any more, a change that brings that closer is admitted.
-    const isFreeing = growth + demand.bytes < 0 && demand.bytes <= this.#room.freeForCheckpoint();
+    const isFreeing = isLent || (growth + demand.bytes < 0 && left >= 0);
     if (!isFitting && !isFreeing) return false;
     // What the look itself takes of the log is no growth.
     this.#states = states;
