@@ -18,6 +18,8 @@ export class EntryChunks<K, V> {
   #deadlines: (number[] | undefined)[] = [];
   /** For each chunk, a time before which nothing in it is due. */
   readonly #earliest: number[] = [];
+  /** For each chunk, a time from which on all of it is due: a cursor passes it at once. */
+  #latest: number[] = [];
   /** How many cursors were made: so far, when the lists of chunks were copied, and when each chunk was. */
   #cursors = 0;
   #listsCopied = 0;
@@ -64,6 +66,8 @@ export class EntryChunks<K, V> {
     items[at + 1] = value;
     items[at + 2] = version;
     if (deadline === NEVER && this.#deadlines[chunk] === undefined) return;
+    if (items.length === WORDS) this.#latest[chunk] = deadline;
+    else if (deadline > this.#latest[chunk] && items[at] !== HOLE) this.#latest[chunk] = deadline;
     (this.#deadlines[chunk] ??= new Array<number>(CHUNK).fill(NEVER))[entry & IN_CHUNK] = deadline;
     if (deadline < this.#earliest[chunk]) this.#earliest[chunk] = deadline;
   }
@@ -77,7 +81,7 @@ export class EntryChunks<K, V> {
   truncate(end: number): void {
     this.#copyLists();
     const chunks = (end + IN_CHUNK) >> CHUNK_BITS;
-    for (const list of [this.#items, this.#deadlines, this.#earliest, this.#copied]) {
+    for (const list of [this.#items, this.#deadlines, this.#earliest, this.#latest, this.#copied]) {
       list.length = chunks;
     }
   }
@@ -101,7 +105,7 @@ export class EntryChunks<K, V> {
   /** Over the entries of [start, end) as they are now. */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
     this.#cursors++;
-    return new ChunkCursor(this.#items, this.#deadlines, start, end, keyOf);
+    return new ChunkCursor(this.#items, this.#deadlines, this.#latest, start, end, keyOf);
   }
 
   /** Makes a chunk that no cursor has: a copy, or a new one at the end. */
@@ -110,6 +114,7 @@ export class EntryChunks<K, V> {
     this.#items[chunk] = this.#items[chunk]?.slice() ?? [];
     this.#deadlines[chunk] = this.#deadlines[chunk]?.slice();
     this.#earliest[chunk] ??= NEVER;
+    this.#latest[chunk] ??= NEVER;
     this.#copied[chunk] = this.#cursors;
   }
 
@@ -118,6 +123,7 @@ export class EntryChunks<K, V> {
     this.#listsCopied = this.#cursors;
     this.#items = this.#items.slice();
     this.#deadlines = this.#deadlines.slice();
+    this.#latest = this.#latest.slice();
   }
 }
 
@@ -125,6 +131,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   deadline = NEVER;
   readonly #items: readonly unknown[][];
   readonly #deadlines: readonly (number[] | undefined)[];
+  readonly #latest: readonly number[];
   readonly #end: number;
   readonly #keyOf: (key: K) => T;
   #next: number;
@@ -135,12 +142,14 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   constructor(
     items: readonly unknown[][],
     deadlines: readonly (number[] | undefined)[],
+    latest: readonly number[],
     start: number,
     end: number,
     keyOf: (key: K) => T,
   ) {
     this.#items = items;
     this.#deadlines = deadlines;
+    this.#latest = latest;
     this.#next = start;
     this.#end = end;
     this.#keyOf = keyOf;
@@ -164,7 +173,8 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
       const deadlines = this.#deadlines[entry >> CHUNK_BITS];
       const deadline = deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
       if (deadlines !== undefined && deadline <= now) {
-        entry += dueInRow(deadlines, (entry & IN_CHUNK) + 1, 1, now);
+        if (this.#latest[entry >> CHUNK_BITS] <= now) entry |= IN_CHUNK;
+        else entry += dueInRow(deadlines, (entry & IN_CHUNK) + 1, 1, now);
         continue;
       }
       const chunk = this.#items[entry >> CHUNK_BITS];

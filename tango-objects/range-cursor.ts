@@ -68,7 +68,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     const step = this.#isReverse ? -1 : 1;
     while (this.left > 0) {
       const rank = this.#isReverse ? --this.place : this.place++;
-      if (rank < this.#leafFrom || rank >= this.#leafTo) this.#descend(rank);
+      if ((rank < this.#leafFrom || rank >= this.#leafTo) && !this.#descend(rank, now)) continue;
       this.#row = rank - this.#leafFrom;
       const { deadlines } = this.#leaf;
       if (deadlines === undefined || deadlines[this.#row] > now) return true;
@@ -105,16 +105,22 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     this.place = Math.min(Math.max(place, this.#from), this.#to);
   }
 
-  #descend(rank: number): void {
+  /** Finds the leaf. False: all of a node on the way is due, and the cursor has passed that instead. */
+  #descend(rank: number, now: number): boolean {
     let node = this.#root;
     let from = 0;
     while (!node.isLeaf) {
       let row = 0;
       while (rank >= from + node.numbers[row]) from += node.numbers[row++];
+      const to = from + node.numbers[row];
       node = node.child(row);
+      if (node.latest > now) continue;
+      this.place = this.#isReverse ? Math.max(from, this.#from) : Math.min(to, this.#to);
+      return false;
     }
     this.#leaf = node;
     this.#leafFrom = from;
     this.#leafTo = from + node.keys.length;
+    return true;
   }
 }

@@ -163,6 +163,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   /** Returns whether the key is new. The node may have a row too many afterwards. */
   #set(node: SortedNode<K>, key: K, value: V, version: number, deadline: number): boolean {
     const row = this.#rowOf(node, key);
+    if (deadline > node.latest) node.latest = deadline;
     if (row < 0) {
       node.insert(~row, key, value, version, deadline);
       return true;

@@ -7,7 +7,7 @@
  *   branch     divides it from the child   child    entries below it   none below it is earlier
  *              before
  */
-import { NEVER } from './versioned-entries.ts';
+import { NEVER, TIMELESS } from './versioned-entries.ts';
 
 export class SortedNode<K> {
   /** The token of the tree that may change the node in place. */
@@ -18,6 +18,8 @@ export class SortedNode<K> {
   numbers: number[] = [];
   /** undefined: NEVER in each row. */
   deadlines: number[] | undefined;
+  /** From this time on, all entries in it or below it are due: a cursor passes them at once. */
+  latest = TIMELESS;
 
   constructor(owner: object, isLeaf: boolean) {
     this.owner = owner;
@@ -76,6 +78,7 @@ export class SortedNode<K> {
 
   insertChild(row: number, child: SortedNode<K>): void {
     this.insert(row, child.keys[0], child, child.size, child.earliest);
+    this.latest = Math.max(this.latest, child.latest);
   }
 
   remove(row: number, count: number): void {
@@ -92,6 +95,15 @@ export class SortedNode<K> {
     copy.values = this.values.slice(from, to);
     copy.numbers = this.numbers.slice(from, to);
     copy.deadlines = this.deadlines?.slice(from, to);
+    if (to - from === this.keys.length) copy.latest = this.latest;
+    else {
+      for (let row = from; row < to; row++) {
+        copy.latest = Math.max(
+          copy.latest,
+          this.isLeaf ? this.deadline(row) : this.child(row).latest,
+        );
+      }
+    }
     return copy;
   }
 
@@ -112,6 +124,7 @@ export class SortedNode<K> {
       const key = i === 0 && !right.isLeaf ? this.keys[row + 1] : right.keys[i];
       left.insert(left.keys.length, key, right.values[i], right.numbers[i], right.deadline(i));
     }
+    left.latest = Math.max(left.latest, right.latest);
     this.numbers[row] += this.numbers[row + 1];
     this.setDeadline(row, left.earliest);
     this.remove(row + 1, 1);

@@ -9,7 +9,7 @@ import { compareKeys } from './key-order.ts';
 import { KeyedMap } from './keyed-map.ts';
 import { RangeCursor } from './range-cursor.ts';
 import { SortedEntries } from './sorted-entries.ts';
-import { allOf, type Cursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
+import { type Cursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 const versioned = suite('versioned entries');
 const SEED = Number(process.env.SEED ?? 1);
@@ -20,8 +20,11 @@ const TIMES = 100;
 type Row = readonly [key: number, value: number, version: number, deadline: number];
 type Entries = VersionedEntries<number, number>;
 
-function rowsOf(cursor: Cursor<number, number>): Row[] {
-  return [...allOf(cursor, (at): Row => [at.key, at.value, at.version, at.deadline])];
+function rowsOf(cursor: Cursor<number, number>, now = -1): Row[] {
+  const rows: Row[] = [];
+  while (cursor.advance(now))
+    rows.push([cursor.key, cursor.value, cursor.version, cursor.deadline]);
+  return rows;
 }
 
 function run(entries: Entries, random: Random, keys: number): void {
@@ -30,6 +33,11 @@ function run(entries: Entries, random: Random, keys: number): void {
     entries instanceof KeyedMap
       ? [...model.values()]
       : [...model.values()].sort((a, b) => a[0] - b[0]);
+  // At first all have deadlines that rise, so that whole chunks and nodes are due.
+  const deadlineAt = (step: number): number => {
+    if (step < STEPS / 2) return Math.floor((step * TIMES) / STEPS);
+    return random.chance(0.5) ? random.below(TIMES) : NEVER;
+  };
   const trials: [Undo, typeof model][] = [];
   const cursors: [Cursor<number, number>, Row[]][] = [];
   for (let step = 0; step < STEPS; step++) {
@@ -37,7 +45,7 @@ function run(entries: Entries, random: Random, keys: number): void {
     const what = random.below(1000);
     // The map grows, shrinks, and grows again.
     if (what < (step > 1500 && step < 4000 ? 150 : 850)) {
-      const row: Row = [key, -step, step, random.below(3) === 0 ? random.below(TIMES) : NEVER];
+      const row: Row = [key, -step, step, deadlineAt(step)];
       entries.set(...row);
       model.set(key, row);
     } else if (what < 950) assert.is(entries.delete(key), model.delete(key));
@@ -63,7 +71,13 @@ function run(entries: Entries, random: Random, keys: number): void {
     assert.equal(row, model.get(key) ?? [key, undefined, undefined, NEVER]);
     assert.is(entries.size, model.size);
   }
-  for (const [cursor, then] of cursors) assert.equal(rowsOf(cursor), then);
+  for (const [cursor, then] of cursors) {
+    const now = random.chance(0.5) ? -1 : random.below(TIMES / 2);
+    assert.equal(
+      rowsOf(cursor, now),
+      then.filter((row) => row[3] > now),
+    );
+  }
 }
 
 function checkDue(entries: Entries, rows: Row[], now: number): void {
