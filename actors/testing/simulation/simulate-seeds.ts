@@ -32,7 +32,7 @@ export interface SeedRun {
 }
 
 export interface SeedOptions extends SeedRun {
-  /** The first seed; 1 if not given. */
+  /** The first seed; if not given, FIRST_SEED of the environment, or 1. */
   readonly from?: number;
   /** How many seeds. */
   readonly count: number;
@@ -84,7 +84,7 @@ export class SeedReport {
 export function runSeeds(options: SeedOptions): SeedReport {
   const chosen = process.env.SEED;
   const report = new SeedReport(options.name, chosen !== undefined);
-  const from = chosen === undefined ? (options.from ?? 1) : Number(chosen);
+  const from = Number(chosen ?? options.from ?? process.env.FIRST_SEED ?? 1);
   const end = chosen === undefined ? from + options.count : from + 1;
   const how = report.single ? { traceLines: TRACE_LINES_OF_ONE, ...options } : options;
   for (let seed = from; seed < end; seed++) {

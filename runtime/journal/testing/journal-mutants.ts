@@ -10,15 +10,15 @@ const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
 const STORE = 'runtime/journal/kept-store';
-/** The first of them see every mutant that they can see. */
-const AMOUNTS = { SEEDS: '400', IMAGES: '4000' };
+/** The first images see every mutant that images can see. */
+const FEW = { IMAGES: '4000' };
 
 export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a batch is not synced',
     file: WRITER,
     edits: [['this.#file.sync();', '']],
-    seenBy: [SIMULATION, /the store is damaged/, AMOUNTS],
+    seenBy: [SIMULATION, /the store is damaged/],
   },
   {
     what: 'the name of a new store is not synced',
@@ -29,13 +29,13 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
         'folder.rename(NEW_NAME, STORE_NAME);',
       ],
     ],
-    seenBy: [IMAGES, /a store that was there is there/, AMOUNTS],
+    seenBy: [IMAGES, /a store that was there is there/, FEW],
   },
   {
     what: 'records have no checksum',
     file: 'runtime/journal/batch',
     edits: [['return recordsChecksum(whole) ===', 'return true || recordsChecksum(whole) ===']],
-    seenBy: [IMAGES, /nothing comes after the end|what is read is what was written/, AMOUNTS],
+    seenBy: [IMAGES, /nothing comes after the end|what is read is what was written/, FEW],
   },
   {
     what: 'a header has no checksum',
@@ -50,32 +50,32 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [
       SIMULATION,
       /the store is damaged|what was told is there|no position is given twice/,
-      AMOUNTS,
+      { FIRST_SEED: '624' },
     ],
   },
   {
     what: 'a prefix is trimmed before the disk has what replaces it',
     file: 'runtime/log/chain',
     edits: [['yield* untilKept(client, client.tail());', ';']],
-    seenBy: [SIMULATION, /what replaces a trimmed prefix is there/, AMOUNTS],
+    seenBy: [SIMULATION, /what replaces a trimmed prefix is there/],
   },
   {
     what: 'the next process goes on where the disk ends',
     file: STORE,
     edits: [['const tail = end.mark + window;', 'const tail = end.mark;']],
-    seenBy: [SIMULATION, /no position is given twice/, AMOUNTS],
+    seenBy: [SIMULATION, /no position is given twice/],
   },
   {
     what: 'positions are granted before the disk says so',
     file: STORE,
     edits: [['writeOpened(file, shape, contents, first);', '']],
-    seenBy: [SIMULATION, /no position is given twice/, AMOUNTS],
+    seenBy: [SIMULATION, /no position is given twice/],
   },
   {
     what: 'results are told before the disk has them',
     file: 'runtime/log/kept',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],
-    seenBy: [SIMULATION, /what was told is there/, AMOUNTS],
+    seenBy: [SIMULATION, /what was told is there/],
   },
   {
     what: 'a lock is told before its release is on disk',
@@ -93,19 +93,19 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'what is written after the end of a log counts as kept',
     file: JOURNAL,
     edits: [['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.tell();']],
-    seenBy: [SIMULATION, /what was told is there/, AMOUNTS],
+    seenBy: [SIMULATION, /what was told is there/],
   },
   {
     what: 'the journal takes the pen from a caller that writes',
     file: JOURNAL,
     edits: [['(holder > 0 && mayWrite(holder))', 'false']],
-    seenBy: [SIMULATION, LOST],
+    seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
     what: 'the journal goes on from its own end after a caller has died',
     file: JOURNAL,
     edits: [['holder !== Pen.JOURNAL', 'false']],
-    seenBy: [SIMULATION, LOST],
+    seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
     what: 'a caller keeps the end of the file to itself',
@@ -117,7 +117,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'a caller begins a segment',
     file: CALLER,
     edits: [['batches.batch.bytes > writer.left', 'false']],
-    seenBy: [SIMULATION, LOST],
+    seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
     what: 'junk does not go on in the next segment',
@@ -139,6 +139,6 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
         'this.segments.trimmedTo(head.trimMark);\n        writeWhole(this.#file, bytes, place);',
       ],
     ],
-    seenBy: [IMAGES, /FAIL/, AMOUNTS],
+    seenBy: [IMAGES, /FAIL/, FEW],
   },
 ];

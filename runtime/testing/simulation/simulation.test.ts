@@ -1,6 +1,6 @@
 /**
  * The log in the simulator. SEED=n repeats one seed, SEEDS=n runs so many, SEEDS_LOG=n too, and no other test
- * does. FIRST_SEED=n begins there.
+ * does.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -38,7 +38,6 @@ const FAULTS = [
 simulation(`keeps its contract in ${SEEDS} seeds`, () => {
   const report = runSeeds({
     name: 'log',
-    from: Number(process.env.FIRST_SEED ?? 1),
     count: SEEDS,
     file: import.meta.url,
     run: simulateLog,
