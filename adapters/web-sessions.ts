@@ -36,7 +36,7 @@ export class WebSessions<Session extends WebSession> {
     if (!session.cookie?.expires) return session;
     // After a touch the saved date may be past, and saving it again would end the session.
     const endsAt = this.map.expiresAt(id);
-    if (endsAt !== undefined) session.cookie.expires = new Date(endsAt).toISOString();
+    if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
     return session;
   }
 

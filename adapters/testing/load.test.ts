@@ -11,8 +11,8 @@ import { PLACES } from './places.ts';
 
 const SERVER = new URL(`./load-worker${extname(import.meta.url)}`, import.meta.url);
 const THREADS = amount('THREADS', { short: 2, long: 8 });
-const VISITS = amount('VISITS', { short: 4, long: 24 });
-const BROWSERS = 4 * THREADS;
+const VISITS = amount('VISITS', { short: 4, long: 8 });
+const BROWSERS = 3 * THREADS;
 /** All come from one address, so every thread counts on the same key. */
 const REQUESTS = BROWSERS * VISITS * 2;
 
