@@ -1,10 +1,10 @@
-/** A thread that hands requests to Express. There are no connections, whose cost would drown the rest. */
+/** Hands requests to a middleware, without connections and router, whose cost would drown the rest. */
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, threadId, workerData } from 'node:worker_threads';
-import type { Express, RequestHandler } from 'express';
+import type { RequestHandler } from 'express';
 import { store as limitStore } from '../../../adapters/express-rate-limit.ts';
 import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach } from '../../../index.ts';
@@ -30,7 +30,6 @@ const HOUR_MS = 3_600_000;
 
 // They are no dependencies of the installed package.
 const require = createRequire(import.meta.url);
-const express: typeof import('express') = require('express');
 const { rateLimit }: typeof import('express-rate-limit') = require('express-rate-limit');
 const session: typeof import('express-session') = require('express-session');
 
@@ -42,7 +41,7 @@ async function openClient(): Promise<RoundClient<RequestOrder>> {
     if (layer === 'bare') return (_request, _response, next) => next();
     if (use === 'rate limit') {
       const store = layer === 'adapter' ? limitStore(hits) : IDLE_LIMITS;
-      return rateLimit({ windowMs: HOUR_MS, limit: 1e9, store });
+      return rateLimit({ windowMs: HOUR_MS, limit: 1e9, store, validate: { trustProxy: false } });
     }
     const store = layer === 'adapter' ? sessionStore(sessions) : new IdleSessions();
     const cookie = { maxAge: HOUR_MS };
@@ -58,11 +57,6 @@ async function openClient(): Promise<RoundClient<RequestOrder>> {
 
 /** What is returned makes so many requests. */
 function siteOf(use: Use, middleware: RequestHandler): (requests: number) => Promise<number> {
-  const app = express().use(middleware, (request, response) => {
-    const own = request.session as { visits?: number } | undefined;
-    if (own && use === 'session, changed') own.visits = (own.visits ?? 0) + 1;
-    response.end();
-  });
   const browsers = Array.from({ length: BROWSERS }, (_, i) => ({
     socket: { remoteAddress: `127.0.${threadId % 256}.${i}` },
     cookie: '',
@@ -72,7 +66,7 @@ function siteOf(use: Use, middleware: RequestHandler): (requests: number) => Pro
     const browse = async (browser: Browser): Promise<void> => {
       while (left-- > 0) {
         await setImmediate();
-        await visit(app, browser);
+        await visit(use, middleware, browser);
       }
     };
     await Promise.all(browsers.map(browse));
@@ -80,9 +74,13 @@ function siteOf(use: Use, middleware: RequestHandler): (requests: number) => Pro
   };
 }
 
-function visit(app: Express, browser: Browser): Promise<void> {
-  const request = new IncomingMessage(browser.socket as Socket);
-  Object.assign(request, { method: 'GET', url: '/', headers: { cookie: browser.cookie } });
+function visit(use: Use, middleware: RequestHandler, browser: Browser): Promise<void> {
+  const request = Object.assign(new IncomingMessage(browser.socket as Socket), {
+    url: '/',
+    ip: browser.socket.remoteAddress,
+    headers: { cookie: browser.cookie },
+    session: undefined as { visits?: number } | undefined,
+  });
   const response = new ServerResponse(request);
   return new Promise((resolve, reject) => {
     response.end = () => {
@@ -91,7 +89,13 @@ function visit(app: Express, browser: Browser): Promise<void> {
       resolve();
       return response;
     };
-    Reflect.apply(app, undefined, [request, response, reject]);
+    const next = (error?: Error): void => {
+      if (error) return reject(error);
+      const own = request.session;
+      if (own && use === 'session, changed') own.visits = (own.visits ?? 0) + 1;
+      response.end();
+    };
+    Reflect.apply(middleware, undefined, [request, response, next]);
   });
 }
 

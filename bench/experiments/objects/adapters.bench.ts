@@ -1,6 +1,6 @@
 /**
  * What an adapter adds to a request, beside what the package around it adds. The same requests go through
- * three Express applications in turn, and the processor time of the whole process is compared:
+ * three middlewares in turn, and the processor time of the whole process is compared:
  *
  *   bare ── + the package, with a store that does nothing ──▶ package ── + the real store ──▶ adapter
  */
@@ -12,14 +12,15 @@ import { RoundThreads } from '../../harness/round-threads.ts';
 import type { Layer, RequestOrder, Use } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
-const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
+const PACKAGES = ['express-rate-limit', 'express-session'];
 const USES: readonly Use[] = ['rate limit', 'session, read', 'session, changed'];
 
 const parameters = {
-  threads: { quick: [1], full: [1, 8] },
-  /** Of each thread in a round. */
-  requests: { quick: 32, full: 1600 },
-  warmUp: { quick: 0, full: 3 },
+  threads: { quick: [1], full: [8] },
+  /** Of all threads in a round. */
+  requests: { quick: 32, full: 9600 },
+  /** Each thread compiles the code for itself. */
+  warmUp: { quick: 0, full: 6 },
   rounds: { quick: 1, full: 3 },
 } as const;
 
@@ -41,9 +42,9 @@ export const experiment: Experiment<typeof parameters> = {
       );
       const nsOf = async (use: Use, layer: Layer): Promise<number> => {
         const before = process.cpuUsage();
-        await servers.ask(Array(threads).fill({ use, layer, requests }));
+        await servers.ask(Array(threads).fill({ use, layer, requests: requests / threads }));
         const { user, system } = process.cpuUsage(before);
-        return (1000 * (user + system)) / (threads * requests);
+        return (1000 * (user + system)) / requests;
       };
       for (const use of USES) {
         const times: Record<Layer, number[]> = { bare: [], package: [], adapter: [] };
@@ -57,7 +58,7 @@ export const experiment: Experiment<typeof parameters> = {
           unit: 'ns',
           value: median('adapter'),
           parameters: { threads },
-          details: { 'Express alone': median('bare'), 'idle store': median('package') },
+          details: { bare: median('bare'), 'idle store': median('package') },
         });
         const added = (to: Layer, from: Layer): string =>
           `${((median(to) - median(from)) / 1000).toFixed(1)} µs`;
