@@ -49,7 +49,7 @@ class LimitStore implements FastifyRateLimitStore {
       const { continueExceeding, exponentialBackoff } = this.#limit;
       if (hits.count <= max || !(continueExceeding || exponentialBackoff)) return hits;
       const windows = continueExceeding ? 1 : 2 ** (hits.count - max - 1);
-      const waitMs = Math.min(ttlOf(windowMs) * windows, Number.MAX_SAFE_INTEGER);
+      const waitMs = Math.min(Math.max(windowMs, 1) * windows, Number.MAX_SAFE_INTEGER);
       this.#map.touchSync(key, ttlOf(waitMs));
       return { count: hits.count, endsAt: Date.now() + waitMs };
     });

@@ -57,6 +57,8 @@ export class WebSessions<Session extends WebSession> {
   }
 
   #leftMs({ cookie }: Session): number {
-    return cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
+    // An invalid date is saved as none, and is for the package to report.
+    const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
+    return Number.isNaN(endsAt) ? this.#ttlMs : endsAt - Date.now();
   }
 }

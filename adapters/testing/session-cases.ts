@@ -88,7 +88,7 @@ export const sessionCases: Cases = {
     const [map] = await maps();
     const sessions = promised(map);
     await sessions.set('day', sessionOf('ann'));
-    await promised(map, { ttlMs: HOUR_MS }).set('hour', sessionOf('bob'));
+    await promised(map, { ttlMs: HOUR_MS }).set('hour', sessionOf('bob', Number.NaN));
     assert.equal(map.expiresAt('day'), Date.now() + 24 * HOUR_MS);
     assert.equal(await sessions.length(), 2);
     pass(HOUR_MS);
