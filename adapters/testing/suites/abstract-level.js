@@ -7,5 +7,8 @@ import { open } from '../../../dist/index.js';
 const tango = await open(JSON.parse(process.env.OPEN));
 let databases = 0;
 
-suite({ test, factory: (options) => new TangoLevel(tango.sortedMap(`level-${databases++}`), options) });
+suite({
+  test,
+  factory: (options) => new TangoLevel(tango.sortedMap(`level-${databases++}`), options),
+});
 test.onFinish(() => tango.close());
