@@ -21,6 +21,10 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   'http-limits': [/^200 requests to 3 servers/m, /^100 let through/m],
   'job-queue': [/^killing a worker/m, /^300 of 300 jobs done once each, 0 left$/m],
   'leader-election': [/^term 3: leader at work, killed$/m, /terms seen: 1 2 3 4$/m],
+  service: [
+    /"name":"ann",.*"rank":2\}\n\[\["bob",5\],\["ann",0\]\]\n\["ann"\]$/m,
+    /^too many: 429, no session: 401\nfrom the next worker: Welcome, bob!\ntangolog_threads \d/m,
+  ],
   'time-travel': [/^in the evening: apple 8, pear 4, 3 orders$/m, /^restored: apple 8, pear 4$/m],
   tracing: [
     /^main: POST \/orders, trace 0123\w+, span \w+, parent 0+aa$/m,

@@ -37,6 +37,7 @@ import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as ledgers } from './objects/ledgers.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
+import { experiment as service } from './service/service.bench.ts';
 import {
   firstCalls,
   objectIncrement,
@@ -76,6 +77,7 @@ export const experiments: readonly Experiment[] = [
   namespace,
   ledgers,
   pool,
+  service,
   adapters,
   redis,
   corfuStore,

@@ -118,6 +118,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     'move',
     'set to watch event',
   ],
+  service: ['requests, cold', 'requests, warm'],
   ledgers: ['append', 'read'],
   adapters: ['rate limit', 'session, read', 'session, changed'],
   pool: ['empty task', 'task with a transaction'],

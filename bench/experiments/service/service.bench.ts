@@ -1,0 +1,98 @@
+/**
+ * Requests a second of examples/service.ts, and of the same service over better-sqlite3. Each is a new
+ * process with a store on disk. A visitor signs up and makes nine further requests; three of the ten wait for
+ * the disk.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Experiment } from '../../harness/experiment.ts';
+import { spreadOf } from '../../harness/measure.ts';
+import { isPeerInstalled } from '../../stores/peer-packages.ts';
+
+const ENDING = extname(import.meta.url);
+const OWN = fileURLToPath(new URL(`../../../examples/service${ENDING}`, import.meta.url));
+const SQLITE = fileURLToPath(new URL(`./sqlite-service-worker${ENDING}`, import.meta.url));
+const PEER = 'better-sqlite3';
+const REQUESTS_A_VISIT = 10;
+const PHASES = ['requests, cold', 'requests, warm'];
+
+const parameters = {
+  clients: { quick: [2], full: [1, 64] },
+  /** In each phase. */
+  visitors: { quick: [2, 2], full: [500, 3000] },
+  rounds: { quick: 1, full: 3 },
+} as const;
+
+export const experiment: Experiment<typeof parameters> = {
+  name: 'service',
+  title: 'A whole HTTP service',
+  description: 'The example service, cold and warm, beside the same over better-sqlite3.',
+  parameters,
+  async run({ clients: counts, visitors, rounds }, report) {
+    if (!existsSync(OWN)) return report.note('Only a checkout has the service of the examples.');
+    for (const clients of counts) {
+      const [own, peer]: number[][][] = [[], []];
+      for (let round = 0; round < rounds; round++) {
+        own.push(await measure(OWN, clients, visitors));
+        if (isPeerInstalled(PEER)) peer.push(await measure(SQLITE, clients, visitors));
+      }
+      for (const [phase, name] of PHASES.entries()) {
+        const { median: value, ...details } = spreadOf(own.map((rates) => rates[phase]));
+        const its = peer.map((rates) => rates[phase]);
+        const peers = its.length === 0 ? {} : { [PEER]: spreadOf(its).median };
+        report.add({ name, unit: 'requests/s', value, details, peers, parameters: { clients } });
+      }
+    }
+  },
+};
+
+/** The rate of each phase. */
+async function measure(program: string, clients: number, phases: readonly number[]) {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
+  const service = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'pipe', 2] });
+  const exited = once(service, 'exit');
+  const failed = exited.then(() => Promise.reject(new Error(`the service has ended: ${program}`)));
+  const sockets: Socket[] = [];
+  try {
+    const [line] = await Promise.race([once(service.stdout!, 'data'), failed]);
+    const port = Number(/:(\d+)/.exec(String(line))?.[1]);
+    while (sockets.length < clients) sockets.push(connect(port, '127.0.0.1').setEncoding('utf8'));
+    const rates: number[] = [];
+    let next = 0;
+    for (const visitors of phases) {
+      const [startMs, end] = [performance.now(), next + visitors];
+      const visits = sockets.map(async (socket) => {
+        while (next < end) await visit(socket, next++);
+      });
+      await Promise.race([Promise.all(visits), failed]);
+      rates.push((1000 * REQUESTS_A_VISIT * visitors) / (performance.now() - startMs));
+    }
+    return rates;
+  } finally {
+    for (const socket of sockets) socket.destroy();
+    service.kill('SIGKILL');
+    await exited;
+    rmSync(directory, { recursive: true });
+  }
+}
+
+async function visit(socket: Socket, visitor: number): Promise<void> {
+  const tag = `t${visitor % 50}`;
+  const token = await ask(socket, `POST /users?name=u${visitor}&tag=${tag}&tag=new`);
+  const points = `POST /points?add=${(visitor * 7919) % 1000}`;
+  const round = [points, 'GET /me', 'GET /top', `GET /tagged?tag=${tag}`];
+  for (const request of ['GET /me', ...round, ...round]) await ask(socket, request, token);
+}
+
+/** Node's own client would take more time than the service. Each answer is one short write. */
+async function ask(socket: Socket, request: string, token = ''): Promise<string> {
+  socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);
+  const [answer] = (await once(socket, 'data')) as [string];
+  if (!answer.startsWith('HTTP/1.1 20')) throw new Error(`${request} has failed: ${answer}`);
+  return answer.slice(answer.indexOf('\r\n\r\n') + 4);
+}

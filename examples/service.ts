@@ -1,0 +1,135 @@
+/**
+ * A whole service on one store: users, sessions, a rate limit, a leaderboard, tags, jobs whose worker may be
+ * killed, and metrics. `service.js DIRECTORY PORT` serves until SIGTERM; without arguments it calls itself.
+ * Passwords are left out.
+ */
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { isMainThread, Worker, workerData } from 'node:worker_threads';
+import { attach, open, type Tango, type TangoHandle } from '../index.ts';
+
+const SESSION_MS = 3_600_000;
+const REQUESTS_A_MINUTE = 100;
+
+interface User {
+  readonly score: number;
+  readonly tags: readonly string[];
+}
+
+type Answer = [status: number, body?: unknown];
+
+async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Promise<Answer>> {
+  const users = await tango.map<string, User>('users', {
+    indexes: { score: (user) => user.score, tag: { each: (user) => user.tags } },
+  });
+  const sessions = await tango.map<string, string>('sessions');
+  // A crash may forget the last hits, which is better than a sync for every request.
+  const hits = await tango.map<string, number>('hits', { durability: 'later' });
+  const mail = await tango.jobs<string>('mail');
+
+  /** The user, the session and the job: all three or none. */
+  function signUp(name: string, tags: string[]): Answer {
+    if (users.has(name)) return [409];
+    const token = randomUUID();
+    users.setSync(name, { score: 0, tags });
+    sessions.setSync(token, name, { ttlMs: SESSION_MS });
+    mail.addSync(name);
+    return [201, token];
+  }
+
+  return async ({ method, url = '', headers }) => {
+    const { pathname, searchParams: query } = new URL(url, 'http://localhost');
+    const route = `${method} ${pathname}`;
+    if (route === 'GET /metrics') return [200, tango.metrics()];
+    if (route === 'POST /users') {
+      const name = query.get('name');
+      return name ? tango.transact(() => signUp(name, query.getAll('tag'))) : [400];
+    }
+    const name = sessions.get(headers.authorization ?? '');
+    if (name === undefined) return [401];
+    const used = await hits.update(name, (count = 0) => count + 1, { ttlMs: 60_000 });
+    if (used > REQUESTS_A_MINUTE) return [429];
+    switch (route) {
+      case 'POST /points': {
+        const points = Number(query.get('add'));
+        if (!Number.isSafeInteger(points)) return [400];
+        const user = await users.update(name, (one) => ({ ...one!, score: one!.score + points }));
+        return [200, user.score];
+      }
+      case 'GET /me': {
+        const { score, tags } = users.get(name)!;
+        return [200, { name, score, tags, rank: users.count({ index: 'score', gt: score }) + 1 }];
+      }
+      case 'GET /top': {
+        const best = users.range({ index: 'score', reverse: true, limit: 10 });
+        return [200, Array.from(best, ([one, { score }]) => [one, score])];
+      }
+      case 'GET /tagged': {
+        const tag = query.get('tag') ?? '';
+        const tagged = users.range({ index: 'tag', gte: tag, lte: tag, limit: 10 });
+        return [200, Array.from(tagged, ([one]) => one)];
+      }
+      default:
+        return [404];
+    }
+  };
+}
+
+/** In a thread of its own. If that dies, the next one gets its jobs. */
+async function welcomeUsers(handle: TangoHandle): Promise<void> {
+  await using tango = await attach(handle);
+  // After a crash, the last jobs are done again.
+  const mail = await tango.jobs<string>('mail', { durability: 'later' });
+  const inboxes = await tango.map<string, string>('inboxes', { durability: 'later' });
+  await mail.work((job) =>
+    tango.transact(() => {
+      inboxes.setSync(job.data, `Welcome, ${job.data}!`);
+      job.finishSync();
+    }),
+  );
+}
+
+function startWorker(tango: Tango): Worker {
+  const worker = new Worker(new URL(import.meta.url), { workerData: tango.handle });
+  return worker.on('error', console.error).on('exit', (code) => {
+    if (code !== 0) setTimeout(() => startWorker(tango), 100).unref();
+  });
+}
+
+async function main(directory?: string, port = '0'): Promise<void> {
+  await using tango = await open({ directory });
+  const answer = await routesOf(tango);
+  const worker = startWorker(tango);
+  await using server = createServer(async (request, response) => {
+    const [status, body = ''] = await answer(request).catch((error): Answer => [500, error.code]);
+    response.statusCode = status;
+    response.end(typeof body === 'string' ? body : JSON.stringify(body));
+  });
+  await once(server.listen(Number(port), '127.0.0.1'), 'listening');
+  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  console.log(`listening on ${base}`);
+  await (directory === undefined ? tryIt(base, tango, worker) : once(process, 'SIGTERM'));
+  await (await tango.jobs('mail')).drain({ timeoutMs: 20_000 });
+}
+
+async function tryIt(base: string, tango: Tango, worker: Worker): Promise<void> {
+  const ask = async (method: string, path: string, authorization = ''): Promise<string> => {
+    const response = await fetch(base + path, { method, headers: { authorization } });
+    return response.ok ? response.text() : `${response.status}`;
+  };
+  const inboxes = await tango.map('inboxes');
+  const ann = await ask('POST', '/users?name=ann&tag=chess&tag=go');
+  await tango.until(() => inboxes.get('ann'));
+  await worker.terminate();
+  await ask('POST', '/points?add=5', await ask('POST', '/users?name=bob&tag=chess'));
+  for (const path of ['/me', '/top', '/tagged?tag=go']) console.log(await ask('GET', path, ann));
+  for (let i = 0; i < REQUESTS_A_MINUTE; i++) await ask('GET', '/me', ann);
+  console.log(`too many: ${await ask('GET', '/me', ann)}, no session: ${await ask('GET', '/me')}`);
+  console.log(`from the next worker: ${await tango.until(() => inboxes.get('bob'))}`);
+  console.log(/^tangolog_threads .*/m.exec(await ask('GET', '/metrics'))?.[0]);
+}
+
+if (isMainThread) void main(process.argv[2], process.argv[3]);
+else void welcomeUsers(workerData as TangoHandle);
