@@ -131,4 +131,13 @@ function fail(): never {
   throw new Error('it has rung already');
 }
 
+viewTable('rings only for news that a thread waits for', () => {
+  const table = freshTable();
+  const heard = table.prepareToWait(0b001);
+  table.ring(0b110);
+  assert.is(table.prepareToWait(0b010), heard);
+  table.ring(0b001);
+  assert.is(table.prepareToWait(), heard + 1);
+});
+
 viewTable.run();

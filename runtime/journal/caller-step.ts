@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import type { OwnStep } from '../log/kept.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { DiskFolder, type FileIdentity, leadsTo } from './disk-folder.ts';
+import { DiskFolder, type FileIdentity, type PlaceCheck, placeCheck } from './disk-folder.ts';
 import { isFailedSync, type JournalFolder } from './journal-folder.ts';
 import { JournalStep } from './journal-step.ts';
 import { JournalWriter, StoreReplaced } from './journal-writer.ts';
@@ -21,18 +21,18 @@ export interface StorePlace {
 
 export function callerSteps({ directory, file }: StorePlace): (client: LogClient) => CallerStep {
   const path = join(directory, STORE_NAME);
-  return (client) => new CallerStep(client, new DiskFolder(directory), () => leadsTo(path, file));
+  return (client) => new CallerStep(client, new DiskFolder(directory), placeCheck(path, file));
 }
 
 export class CallerStep implements OwnStep {
   readonly #client: LogClient;
   readonly #folder: JournalFolder;
-  readonly #isInPlace: () => boolean;
+  readonly #isInPlace: PlaceCheck;
   #store: StoreFile | undefined;
   #step: JournalStep | undefined;
   isClosed = false;
 
-  constructor(client: LogClient, folder: JournalFolder, isInPlace: () => boolean) {
+  constructor(client: LogClient, folder: JournalFolder, isInPlace: PlaceCheck) {
     this.#client = client;
     this.#folder = folder;
     this.#isInPlace = isInPlace;
@@ -99,7 +99,7 @@ export class CallerStep implements OwnStep {
   #open(): StoreFile | undefined {
     try {
       this.#store = openStore(this.#folder);
-      if (this.#store !== undefined && this.#isInPlace()) return this.#store;
+      if (this.#store !== undefined && this.#isInPlace(this.#store.file)) return this.#store;
     } catch {
       // The process may have given up its rights, or have no descriptor left.
     }

@@ -15,6 +15,7 @@ export type SystemCalls = Pick<typeof fs, `${Call | 'write'}Sync`>;
 
 /** Node refuses to read or write 2 GiB at once. */
 const CALL_BYTES_MAX = 2 ** 30;
+const CHECKS_PER_STAT = 64;
 
 export class DiskFolder implements JournalFolder {
   readonly #path: string;
@@ -125,6 +126,14 @@ class DiskFile implements JournalFile {
     if (descriptor >= 0) this.#system.closeSync(descriptor);
   }
 
+  path(): string | undefined {
+    try {
+      return fs.readlinkSync(`/proc/self/fd/${this.#descriptor}`);
+    } catch {
+      return undefined;
+    }
+  }
+
   #readSome(bytes: Uint8Array, from: number, at: number): number {
     const length = Math.min(bytes.length - from, CALL_BYTES_MAX);
     for (;;) {
@@ -157,6 +166,27 @@ export function makeFolder(path: string): string | undefined {
     throw error;
   }
   return outermost ?? path;
+}
+
+/** Whether the next process would open this very file. */
+export type PlaceCheck = (file: JournalFile) => boolean;
+
+/**
+ * After a stat, Linux gives the next write a new timestamp, and its sync takes half as long again. So most
+ * checks ask for the name of the open file, which tells of a removal or a renaming, but not of a new mount.
+ */
+export function placeCheck(path: string, identity: FileIdentity): PlaceCheck {
+  let checked: JournalFile | undefined;
+  let checks = 0;
+  let hasNames = true;
+  return (file) => {
+    if (hasNames && file === checked && ++checks % CHECKS_PER_STAT !== 0) {
+      hasNames = file.path?.() === path;
+      if (hasNames) return true;
+    }
+    checked = file;
+    return leadsTo(path, identity);
+  };
 }
 
 /** Whether the path still leads to that file, and not to none, or to one in its place. */

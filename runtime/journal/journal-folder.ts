@@ -9,6 +9,8 @@ export interface JournalFile {
   /** What was written before the call is on the disk, and the size of the file, once it returns. */
   sync(): void;
   close(): void;
+  /** Where the system says that the open file is now; undefined: it does not say. */
+  path?(): string | undefined;
 }
 
 export interface JournalFolder {

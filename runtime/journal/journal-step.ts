@@ -4,7 +4,9 @@
  *   next decided positions, in order ──▶ one batch ──▶ write ──▶ sync ──▶ durable mark
  */
 import { assert } from '../../shared-memory/assert.ts';
+import { LOG_NEWS } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
+import type { PlaceCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
@@ -15,14 +17,13 @@ export class JournalStep {
   /** Never falls: as many positions may have been granted. */
   window = 0;
   readonly #client: LogClient;
-  readonly #isInPlace: () => boolean;
+  readonly #isInPlace: PlaceCheck;
 
-  /** `isInPlace`: whether the next process would open this very file. */
   constructor(
     client: LogClient,
     writer: JournalWriter,
     batches: LogBatches,
-    isInPlace: () => boolean,
+    isInPlace: PlaceCheck,
   ) {
     this.#client = client;
     this.writer = writer;
@@ -57,7 +58,7 @@ export class JournalStep {
     const bytes = client.outside(() => {
       const written = this.writer.write(batch, head);
       // BEFORE it is acknowledged.
-      if (!this.#isInPlace()) throw new StoreReplaced();
+      if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
       return written;
     });
     journalFigures.synced(bytes, client.context.now() - startedMs, this.writer.bytes);
@@ -67,7 +68,7 @@ export class JournalStep {
   tell(): void {
     const { sequencer, views } = this.#client.memory;
     sequencer.raiseDurableMark(this.writer.mark);
-    views.ring();
+    views.ring(LOG_NEWS);
     sequencer.grantBelow(this.writer.mark + this.window);
   }
 }

@@ -28,14 +28,14 @@ const FOUND_BYTES = new Uint8Array(FOUND.buffer);
 export class StoreReplaced extends Error {}
 
 export class JournalWriter {
-  readonly #file: JournalFile;
+  readonly file: JournalFile;
   readonly #shape: StoreShape;
   readonly segments: Segments;
   #end: BatchEnd;
 
   /** `end` is what a JournalReader has found: it has put that on the disk. */
   constructor(file: JournalFile, shape: StoreShape, end: JournalEnd) {
-    this.#file = file;
+    this.file = file;
     this.#shape = shape;
     this.segments = new Segments(file, shape.segmentBytes, end.segments);
     this.segments.trimmedTo(end.trimMark);
@@ -91,8 +91,8 @@ export class JournalWriter {
     const { trimMark, threads, window } = head;
     const whole = { trimMark, threads, window, number: number + 1, before, first, segments };
     const bytes = batch.finish(this.#shape.id, place, whole);
-    writeWhole(this.#file, bytes, place);
-    this.#file.sync();
+    writeWhole(this.file, bytes, place);
+    this.file.sync();
     this.#end = {
       offset: offset + bytes.length,
       number: number + 1,
@@ -107,7 +107,7 @@ export class JournalWriter {
   }
 
   #hasLast(): boolean {
-    const count = this.#file.read(FOUND_BYTES, this.#end.last);
+    const count = this.file.read(FOUND_BYTES, this.#end.last);
     return count === FOUND_BYTES.length && FOUND[0] === this.#end.checksum >>> 0;
   }
 

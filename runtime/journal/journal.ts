@@ -9,6 +9,7 @@ import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../act
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
+import type { PlaceCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFile, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
 import { JournalStep } from './journal-step.ts';
@@ -46,7 +47,7 @@ export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
   readonly #folder: JournalFolder;
-  readonly #isInPlace: () => boolean;
+  readonly #isInPlace: PlaceCheck;
   readonly #reply = new Message();
   #requests: Request[] = [];
   /** Positions trimmed by themselves that the disk has otherwise. */
@@ -64,9 +65,10 @@ export class Journal implements Actor {
   #steps: JournalStep | undefined;
   /** The durable mark after the last step. */
   #seenMark = 0;
+  /** Until then, callers are expected to go on writing. */
+  #carriedMs = 0;
 
-  /** `isInPlace`: whether the next process would open this very file. */
-  constructor(client: LogClient, folder: JournalFolder, isInPlace: () => boolean) {
+  constructor(client: LogClient, folder: JournalFolder, isInPlace: PlaceCheck) {
     this.#client = client;
     this.#folder = folder;
     this.#isInPlace = isInPlace;
@@ -165,14 +167,19 @@ export class Journal implements Actor {
     const mark = sequencer.durableMark();
     const isCarried = this.#steps !== undefined && mark > this.#seenMark && !this.#isAsked;
     this.#seenMark = mark;
-    if (isCarried) return this.#lookIn(CALLERS_MS);
+    const nowMs = this.#client.context.now();
+    if (isCarried) {
+      this.#carriedMs = nowMs + LOOK_MS_MAX;
+      return this.#lookIn(CALLERS_MS);
+    }
     try {
       const steps = this.#tryTake(this.#client.membership.lives);
       journalPen.want(steps === undefined && this.#isAsked);
       const isIdle = steps === undefined || !this.#serve(steps);
       this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, LOOK_MS_MAX) : HOLE_MS;
       const isBehind = !isIdle && this.#seenMark < this.#client.tail();
-      if (isBehind) this.#stepSoon();
+      if (nowMs < this.#carriedMs && !this.#isAsked) this.#lookIn(CALLERS_MS);
+      else if (isBehind) this.#stepSoon();
       else this.#lookIn(Math.max(this.#pauseMs, this.#isAsked ? HOLE_MS : LOOK_MS));
     } catch (error) {
       this.#failed(error);
@@ -219,7 +226,7 @@ export class Journal implements Actor {
     this.#file?.close();
     const store = openStore(this.#folder);
     this.#file = store?.file;
-    if (store === undefined || !this.#isInPlace()) throw new StoreReplaced();
+    if (store === undefined || !this.#isInPlace(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
     const { end, window } = new JournalReader(file, STORE_NAME, shape).read();
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();

@@ -18,11 +18,11 @@ export class Arrivals {
 
   /**
    * Settles when there may be news: look, and wait again. `hasCome`: whether there is some already.
-   * Rejects with ERR_ABORTED, and what `hasCome` throws.
+   * `news`: see ViewTable; default: any. Rejects with ERR_ABORTED, and what `hasCome` throws.
    */
-  async next(hasCome: () => boolean, signal?: AbortSignal): Promise<void> {
+  async next(hasCome: () => boolean, signal?: AbortSignal, news?: number): Promise<void> {
     // Announced BEFORE the look: a thread that appends after it rings.
-    const heard = this.#table.prepareToWait();
+    const heard = this.#table.prepareToWait(news);
     // A caller that always finds something new in the log must not monopolize the thread.
     if (hasCome()) return nextTurn();
     this.#ring ??= this.#wait(heard);

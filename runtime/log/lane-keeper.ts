@@ -8,6 +8,7 @@ import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
+import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import { APPENDS_PER_TIMED } from './client-counters.ts';
 import type { InnerClient } from './log-access.ts';
 import type { StagingPlaces } from './staging-places.ts';
@@ -59,7 +60,9 @@ export class LaneKeeper {
       return DECLINED;
     }
     client.sequence = sequence;
-    client.memory.views.ring();
+    let news = LOG_NEWS;
+    for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % NEWS_STREAMS);
+    client.memory.views.ring(news);
     counters.appends++;
     counters.appendedBytes += payload.length;
     if (begunMs !== undefined) counters.timed(client.context.now() - begunMs);

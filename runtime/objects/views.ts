@@ -201,7 +201,7 @@ export class Views {
     if (this.transactions.isInBody) throw inBody('until() is called');
     const { client } = this.#link;
     const hasCome = (): boolean => !client.isTail(this.position);
-    const next = (): Promise<void> => client.arrivals.next(hasCome, signal);
+    const next = (): Promise<void> => client.arrivals.next(hasCome, signal, this.#playback.news);
     return untilFound(read, signal, { sync: () => this.#sync(), next });
   }
 

@@ -7,6 +7,7 @@ import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
 import { ANOMALY_MUTANTS } from './anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
+import { WATCHING_MUTANTS } from './watching-mutants.ts';
 
 const mutants = suite('mutants');
 testMutants(mutants, [
@@ -16,5 +17,6 @@ testMutants(mutants, [
   ...ANOMALY_MUTANTS,
   ...JOURNAL_MUTANTS,
   ...OBJECT_MUTANTS,
+  ...WATCHING_MUTANTS,
 ]);
 mutants.run();

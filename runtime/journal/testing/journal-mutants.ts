@@ -17,7 +17,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a batch is not synced',
     file: WRITER,
-    edits: [['this.#file.sync();', '']],
+    edits: [['this.file.sync();', '']],
     seenBy: [SIMULATION, /the store is damaged/],
   },
   {
@@ -46,7 +46,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a sync that has failed is tried again',
     file: WRITER,
-    edits: [['this.#file.sync();', 'try { this.#file.sync(); } catch { this.#file.sync(); }']],
+    edits: [['this.file.sync();', 'try { this.file.sync(); } catch { this.file.sync(); }']],
     seenBy: [
       SIMULATION,
       /the store is damaged|what was told is there|no position is given twice/,
@@ -135,8 +135,8 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     file: WRITER,
     edits: [
       [
-        'writeWhole(this.#file, bytes, place);',
-        'this.segments.trimmedTo(head.trimMark);\n        writeWhole(this.#file, bytes, place);',
+        'writeWhole(this.file, bytes, place);',
+        'this.segments.trimmedTo(head.trimMark);\n        writeWhole(this.file, bytes, place);',
       ],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],

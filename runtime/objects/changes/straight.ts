@@ -96,7 +96,9 @@ export class Straight {
     const bytes = payload.length;
     // BEFORE the look at the trim mark, and that BEFORE the append.
     if (!isHeld) holds.hold(from);
-    const isPossible = bytes <= this.#bytesMax && (!asksOutcome || from >= sequencer.trimMark());
+    // A view at the tail cannot be behind a trim, and that check is cheaper.
+    const isThere = !asksOutcome || sequencer.isTail(from) || from >= sequencer.trimMark();
+    const isPossible = bytes <= this.#bytesMax && isThere;
     // Declined also if there was a notice since isFree(): the session may have ended, for example.
     const position = isPossible
       ? client.lanes.append(payload, streams, false, EntryKind.OBJECTS, this.#seen)

@@ -8,6 +8,7 @@
  *            ─▶ trimmed, or a checkpoint is ahead: its states, then on from what it covers
  */
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
+import { NEWS_STREAMS } from '../../../shared-memory/view-table.ts';
 import { CHECKPOINTS_ID, decodeIndex, decodeVerdicts } from '../base/checkpoint-index.ts';
 import {
   ABORTED,
@@ -58,6 +59,8 @@ export class Playback {
   readonly #standing: StandingViews[] = [];
   /** Every entry below it is played, and none from it on. Set here only. */
   position: Position = 0;
+  /** What concerns the views that are or were hosted, for ViewTable.prepareToWait(). */
+  news = 1 << (CHECKPOINTS_ID % NEWS_STREAMS);
   /** Checkpoints that cover more are not for this pass. */
   #most: Position = Number.POSITIVE_INFINITY;
   /** A pass is under way, and knows only the streams that were hosted when it began. Set here only. */
@@ -106,6 +109,7 @@ export class Playback {
   host(object: ObjectId, player: Player): void {
     if (!this.players.has(object)) this.#streams.add(streamOf(object));
     this.players.set(object, player);
+    this.news |= 1 << (streamOf(object) % NEWS_STREAMS);
   }
 
   unhost(object: ObjectId): void {

@@ -1,11 +1,9 @@
-/** As mutants.test.ts, for the rules of exports, events and the dashboard. */
-import { suite } from 'uvu';
-import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
+/** Mutants of the rules of exports, events and the dashboard. */
+import type { SeenMutation } from '../../runtime/testing/simulation/mutant-copy.ts';
 
 const WATCHING = 'tango-objects/testing/watching';
 
-const mutants = suite('mutants of watching');
-testMutants(mutants, [
+export const WATCHING_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'an export leaves its values in the log',
     file: 'tango-objects/export/running-export',
@@ -30,5 +28,4 @@ testMutants(mutants, [
     edits: [['showsData && objects !== undefined', 'objects !== undefined']],
     seenBy: [WATCHING, 'only with its secret'],
   },
-]);
-mutants.run();
+];
