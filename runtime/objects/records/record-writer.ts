@@ -122,7 +122,9 @@ function putUpdate({ object, keys, bytes: from, start, end }: Update): void {
   if (at + length + FIXED_BYTES > bytes.length) grow(length);
   fields.setUint32(at, length, true);
   at += 4;
-  for (let i = 0; i < length; i++) bytes[at + i] = from[start + i];
+  // Here and in putKey(): a variable of the module would be loaded and checked for each byte.
+  const to = bytes;
+  for (let i = start, next = at; i < end; i++) to[next++] = from[i];
   at += length;
 }
 
@@ -139,11 +141,12 @@ function putKey(key: ObjectKey | undefined): void {
   let head = WHOLE_OBJECT;
   let end = at + 4;
   if (key !== undefined) {
+    const to = bytes;
     let bits = 0;
     for (let i = 0; i < length; i++) {
       const code = key.charCodeAt(i);
       bits |= code;
-      bytes[end + i] = code;
+      to[end + i] = code;
     }
     const isWide = bits > 0xff;
     head = isWide ? WIDE + length : length;
