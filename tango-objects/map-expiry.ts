@@ -138,7 +138,8 @@ export class MapExpiry<K> implements Swept {
     for (const [i, [key, deadline]] of due.entries()) {
       ready(key);
       if (entries.deadline(key) !== deadline) continue;
-      writeSync([EXPIRE, key, deadline], isWhole && i === due.length - 1 ? [] : [key]);
+      const keys = isWhole && i === due.length - 1 ? [] : [key];
+      this.time.body?.unasked(() => writeSync([EXPIRE, key, deadline], keys));
     }
   }
 

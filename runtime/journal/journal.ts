@@ -10,12 +10,12 @@ import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { PlaceCheck } from './disk-folder.ts';
-import { isFailedSync, isFull, type JournalFile, type JournalFolder } from './journal-folder.ts';
+import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
 import { JournalStep } from './journal-step.ts';
 import { JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
-import { openStore, STORE_NAME } from './store-file.ts';
+import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
 /** Below zero, unlike those of the client. */
 const TIMER_STEP = -1;
@@ -60,7 +60,7 @@ export class Journal implements Actor {
   #nextLookMs = Number.POSITIVE_INFINITY;
   /** Why nothing more is written; 0: it is. */
   #failure = 0;
-  #file: JournalFile | undefined;
+  #store: StoreFile | undefined;
   /** undefined: the file has to be read first. */
   #steps: JournalStep | undefined;
   /** The durable mark after the last step. */
@@ -123,7 +123,7 @@ export class Journal implements Actor {
       journalFigures.lacksEnd(isFull(error as Error) ? DISK_FULL : failureOf(error));
     }
     this.#failure = JOURNAL_ENDED;
-    this.#file?.close();
+    this.#store?.file.close();
   }
 
   #writeEnd(): void {
@@ -223,9 +223,8 @@ export class Journal implements Actor {
   /** Goes on where the store's file ends, as after a crash. */
   #read(): JournalStep {
     const client = this.#client;
-    this.#file?.close();
-    const store = openStore(this.#folder);
-    this.#file = store?.file;
+    // Opened once: the process may have given up its rights since.
+    const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isInPlace(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
     const { end, window } = new JournalReader(file, STORE_NAME, shape).read();

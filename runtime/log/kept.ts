@@ -114,6 +114,7 @@ export class KeptResults {
   /** In the order of their positions. */
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
+  #writesSoon = false;
 
   constructor(client: RunningClient, thread: KeptThread) {
     this.#client = client;
@@ -159,8 +160,9 @@ export class KeptResults {
     // A thread with several callers has better things to do than to wait for the disk.
     const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
     const isQuick = journalPen.isOffered && journalFigures.lastMs < OWN_SYNC_MS_MAX;
-    if (isAlone && isQuick) this.#thread.soon(this.#writeOrAsk);
-    else this.ask();
+    if (!isAlone || !isQuick) return this.ask();
+    if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk);
+    this.#writesSoon = true;
   }
 
   /** For a thread that blocks anyway. True: the disk has all that was granted before this call. */
@@ -173,6 +175,7 @@ export class KeptResults {
   }
 
   readonly #writeOrAsk = (): void => {
+    this.#writesSoon = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
     this.#thread.own?.tryWrite();
     this.#end(this.#client.memory.sequencer.durableMark(), undefined);

@@ -120,14 +120,22 @@ for (const durability of ['commit', 'later'] as const) {
     const tango = await logs.openWithThreads(options);
     const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
     const plain = await tango.map('plain');
+    assert.is(await tango.map('plain', { durability: undefined }), plain);
     const told: string[] = [];
     const all = await withoutDisk(tango, async () => {
+      soon.setSync('due', 1, { ttlMs: 1 });
+      for (const end = Date.now() + 2; Date.now() < end; );
       const calls = Object.entries({
         'waits: a change': sure.set(1, 1),
         'a change': soon.set(1, 1),
         'waits: both': tango.transact(() => [soon.setSync(2, 1), sure.setSync(2, 1)]),
         'one is only read': tango.transact(() => soon.setSync(3, sure.get(1))),
         'waits: only a read': tango.transact(() => sure.get(1)),
+        'waits: a read beside an expiry': tango.transact(() => [soon.get('due'), sure.get(1)]),
+        'waits: a part against the whole': tango.transact(
+          () => tango.transactSync(() => 1, COMMIT),
+          LATER,
+        ),
         'by its option': tango.transact(() => sure.setSync(4, 1), LATER),
         'waits: by its option': tango.transact(() => soon.setSync(5, 1), COMMIT),
         'waits: by a part': tango.transact(() =>

@@ -17,6 +17,8 @@ export interface RunningBody {
   readonly isInPart: boolean;
   /** Runs `task` as the last step of the outermost body, unless that throws. */
   atEnd(task: () => void): void;
+  /** Makes changes that the application has not asked for: they do not decide whether it waits for a disk. */
+  unasked(changes: () => void): void;
 }
 
 export interface ObjectTime {

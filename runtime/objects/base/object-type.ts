@@ -114,7 +114,7 @@ export function newObject<O>(
 
 /** Functions are equal if their source texts are, since a repeated call creates new functions. */
 export function sameOptions(one: unknown, other: unknown): boolean {
-  return isDeepStrictEqual(withTexts(one), withTexts(other));
+  return isDeepStrictEqual(withTexts(one ?? {}), withTexts(other ?? {}));
 }
 
 /** `copies`: a codec may contain itself, for example parts of a schema that refer to the whole. */
@@ -125,7 +125,9 @@ function withTexts(value: unknown, copies = new Map<object, object>()): unknown 
   if (known !== undefined) return known;
   const copy: Record<string, unknown> = Object.create(null);
   copies.set(value, copy);
-  for (const [name, one] of Object.entries(value)) copy[name] = withTexts(one, copies);
+  for (const [name, one] of Object.entries(value)) {
+    if (one !== undefined) copy[name] = withTexts(one, copies);
+  }
   return copy;
 }
 

@@ -62,6 +62,8 @@ export class Transaction {
   /** Whether any object that it has read, or changed, waits for the disk; undefined: there is none. */
   readsWait: boolean | undefined;
   changesWait: boolean | undefined;
+  /** A part has asked for the disk, which no body around it may take from it. */
+  partWaits = false;
 
   /**
    * `bytesMax`: the size of everything that it changes. `isStale`: the snapshot may be long past. It does not
@@ -75,6 +77,12 @@ export class Transaction {
 
   get isInPart(): boolean {
     return this.#parts.length > 0;
+  }
+
+  unasked(changes: () => void): void {
+    const { changesWait } = this;
+    changes();
+    this.changesWait = changesWait;
   }
 
   atEnd(task: () => void): void {
@@ -152,11 +160,14 @@ export class Transaction {
     return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates };
   }
 
-  /** By the objects that `record` changes. Without one, the result tells only what the body has seen. */
-  durability(record: Commit | undefined): Durability | undefined {
-    const waits = record
-      ? this.changesWait
-      : this.changesWait || (this.readsWait ?? this.changesWait);
+  /** As `asked`, or by the objects that it changes. Otherwise its result tells only what it has seen. */
+  durability(asked: Durability | undefined, hasEffect: boolean): Durability | undefined {
+    if (this.partWaits) return 'commit';
+    if (asked !== undefined) return asked;
+    const { changesWait, readsWait } = this;
+    const waits = hasEffect
+      ? (changesWait ?? readsWait)
+      : changesWait || (readsWait ?? changesWait);
     if (waits === undefined) return undefined;
     return waits ? 'commit' : 'later';
   }

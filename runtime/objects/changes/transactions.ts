@@ -356,6 +356,7 @@ export class Transactions {
     const outer = this.#durability;
     this.isReadOnly ||= readOnly;
     this.#durability ??= durability;
+    if (transaction && durability === 'commit') transaction.partWaits = true;
     transaction?.beginPart();
     let isKept = false;
     try {
@@ -405,7 +406,9 @@ export class Transactions {
       if (lowest !== undefined) holds.release(lowest);
       if (record === undefined) holds.release(snapshot);
       if (client.memory.sizes.isKept) {
-        this.#kept = this.#world.link.keptFor(durability ?? transaction.durability(record));
+        this.#kept = this.#world.link.keptFor(
+          transaction.durability(durability, record !== undefined),
+        );
       }
     }
   }
