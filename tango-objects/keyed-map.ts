@@ -66,26 +66,25 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     // The usual keys save a call.
     const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
     const id = isId ? key : keyIdOf(key);
-    if (id !== key && isEncoded(id)) {
-      this.#keys ??= new GrowingMap();
-      if (!this.#keys.has(id)) this.#keys.set(id, key);
-    }
+    if (id !== key && isEncoded(id)) this.#keepKey(id, key);
     this.#entries.set(id, value, version, deadline);
   }
 
   delete(key: K): boolean {
     const id = keyIdOf(key);
-    this.#keys?.delete(id);
+    if (this.#keys !== undefined) this.#dropKey(this.#keys, id);
     return this.#entries.delete(id);
   }
 
   clear(): void {
     const before = this.#entries;
+    const keys = this.#keys;
     this.#entries = new HashTable(this.#mapMax);
     this.#entries.undo = before.undo;
     this.#keys = undefined;
     before.undo?.push(() => {
       this.#entries = before;
+      this.#keys = keys;
     });
   }
 
@@ -116,7 +115,21 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     this.#keys = other.#keys;
   }
 
-  /** A key that was deleted may still be ahead of a cursor, or come back after a trial. */
+  #keepKey(id: KeyId, key: K): void {
+    const keys = (this.#keys ??= new GrowingMap());
+    if (keys.has(id)) return;
+    keys.set(id, key);
+    this.#entries.undo?.push(() => keys.delete(id));
+  }
+
+  #dropKey(keys: GrowingMap<KeyId, K>, id: KeyId): void {
+    const key = keys.get(id);
+    if (key === undefined) return;
+    keys.delete(id);
+    this.#entries.undo?.push(() => keys.set(id, key));
+  }
+
+  /** A key that was deleted may still be ahead of a cursor. */
   #keyOf(id: KeyId): K {
     if (!isEncoded(id)) return id as K;
     return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);

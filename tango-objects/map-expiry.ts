@@ -3,6 +3,7 @@
  * that finds one due appends EXPIRE. It does so in a transaction that has read the key, so that an EXPIRE
  * that comes too late is aborted, and neither feeds nor other transactions hear of it.
  */
+import { TangoError } from '../actors/tango-error.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { ObjectTime, Swept } from '../runtime/objects/base/object-time.ts';
 import { type KeyId, keyIdOf } from './keyed-map.ts';
@@ -33,6 +34,8 @@ export class MapExpiry<K> implements Swept {
   readonly #map: ExpiringMap<K>;
   /** What reads have found due, and is not in the log yet. */
   readonly #found = new Map<KeyId, DueEntry<K>>();
+  /** Fewer in a log with such small entries that a full slice exceeds a transaction. */
+  #sliceKeysMax = SLICE_KEYS_MAX;
   #isSending = false;
   #isWatched = false;
 
@@ -103,7 +106,9 @@ export class MapExpiry<K> implements Swept {
       );
     };
     const error = await new Promise((ended) => this.time.inBackground(slice, ended));
-    if (error !== undefined) throw error;
+    const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
+    if (isTooLarge && this.#sliceKeysMax > 1) this.#sliceKeysMax >>= 1;
+    else if (error !== undefined) throw error;
     return keys.length > 0;
   }
 
@@ -152,7 +157,7 @@ export class MapExpiry<K> implements Swept {
     for (const one of due) {
       ready(one[0]);
       bytes += String(keyIdOf(one[0])).length;
-      if (slice.push(one) === SLICE_KEYS_MAX || bytes >= SLICE_BYTES_MAX) break;
+      if (slice.push(one) === this.#sliceKeysMax || bytes >= SLICE_BYTES_MAX) break;
     }
     for (const [key, deadline] of slice) {
       if (entries.deadline(key) === deadline) writeSync([EXPIRE, key, deadline, sweeper], [key]);

@@ -135,4 +135,20 @@ for (const [kind, make] of Object.entries(KINDS)) {
   });
 }
 
+versioned('a trial that is taken back neither keeps its own keys nor loses others', () => {
+  const entries = new KeyedMap<number[], number>();
+  const takenBack = (change: () => void): void => {
+    const undo = entries.tryOut();
+    change();
+    undo();
+  };
+  const key = [1];
+  takenBack(() => entries.set([1], 1));
+  entries.set(key, 1, 0, 0);
+  for (const change of [() => {}, () => entries.delete([1]), () => entries.clear()]) {
+    takenBack(change);
+    assert.is(entries.due(0, 1)[0], key);
+  }
+});
+
 versioned.run();

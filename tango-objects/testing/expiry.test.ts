@@ -362,4 +362,11 @@ inLongRun(expiry)('a deadline takes a few bytes, and a backlog is never shown', 
   }
 });
 
+expiry('the sweep takes smaller slices where a full one exceeds a transaction', async () => {
+  const map = await (await logs.open({ entryBytesMax: 128 })).map('small');
+  for (let key = 0; key < 200; key++) map.setSync(`session ${key}`, key, TTL);
+  now += 100;
+  await until('all are swept', () => map.size === 0);
+});
+
 expiry.run();
