@@ -28,3 +28,8 @@ export class LazyIterator<T> implements IterableIterator<T> {
     return this;
   }
 }
+
+/** For calls whose iterators have return() and throw(), so that leaving a loop ends them. */
+export function* closable<T>(values: Iterable<T>): IterableIterator<T> {
+  yield* values;
+}

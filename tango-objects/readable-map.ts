@@ -8,7 +8,7 @@ import {
   type KeyRange,
   type RangeIterator,
 } from './key-range.ts';
-import { END, LazyIterator } from './lazy-iterator.ts';
+import { closable, END, LazyIterator } from './lazy-iterator.ts';
 import { INDEX_ROWS } from './map-index.ts';
 import { MapMoment } from './map-moment.ts';
 import type { Kept } from './map-operation.ts';
@@ -128,13 +128,13 @@ export abstract class ReadableMap<K, V, I extends string> extends MapView<K, V> 
   /** As entries(). */
   keys(): IterableIterator<K> {
     this.ready();
-    return this.#iterator(({ key }) => guarded(key));
+    return closable(this.#iterator(({ key }) => guarded(key)));
   }
 
   /** As entries(). */
   values(): IterableIterator<V> {
     this.ready();
-    return this.#iterator(({ value }) => this.read(value));
+    return closable(this.#iterator(({ value }) => this.read(value)));
   }
 
   /** Like Map.forEach, over entries(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */

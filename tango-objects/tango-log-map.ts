@@ -1,4 +1,5 @@
 /** A map whose values are only in the log. */
+
 import { TangoError } from '../actors/tango-error.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState } from '../runtime/objects/base/object-state.ts';
@@ -6,6 +7,7 @@ import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
 import type { KeyIndexes } from './key-indexes.ts';
+import { closable } from './lazy-iterator.ts';
 import { type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import type { StoredEntry } from './map-view.ts';
@@ -52,6 +54,11 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
     return atOneMoment(() => super.find(index, value));
+  }
+
+  /** As that of any map; each value is read from the log when its turn comes. */
+  override entries(): IterableIterator<[K, V]> {
+    return closable(super.entries());
   }
 
   protected override valuesOf(keys: readonly K[]): (V | undefined)[] {

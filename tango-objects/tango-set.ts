@@ -7,7 +7,7 @@ import type { Undo } from '../runtime/objects/base/trials.ts';
 import type { SetChange } from './described-changes.ts';
 import { guarded } from './kept-value.ts';
 import { KeyedMap } from './keyed-map.ts';
-import { END, LazyIterator } from './lazy-iterator.ts';
+import { closable, END, LazyIterator } from './lazy-iterator.ts';
 import { allOf, TIMELESS } from './versioned-entries.ts';
 
 /** What a change does, as stored in the log. */
@@ -61,7 +61,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Each value twice, as in a Set. */
   entries(): IterableIterator<[T, T]> {
-    return this.#iterator((value) => [value, value]);
+    return closable(this.#iterator((value): [T, T] => [value, value]));
   }
 
   /** Like Set.forEach, over values(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */

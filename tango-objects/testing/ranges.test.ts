@@ -167,4 +167,14 @@ ranges('bad options are refused, and clear nothing', async () => {
   assert.equal([plain.size, sorted.size], [1, 1]);
 });
 
+ranges('iterators of keys and values can be ended', async () => {
+  const tango = await logs.open();
+  const [map, set] = [await tango.map('m', { values: 'log' }), await tango.set('s')];
+  await Promise.all([map.set(1, 1), set.add(1)]);
+  for (const iterator of [map.keys(), map.values(), map.entries(), set.entries()]) {
+    iterator.return!();
+    assert.ok(iterator.next().done);
+  }
+});
+
 ranges.run();
