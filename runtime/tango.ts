@@ -355,7 +355,7 @@ export class Tango implements AsyncDisposable {
     this.#gate.check();
     const { openDashboard } = await apart(() => import('./dashboard/dashboard.ts'));
     const closed = (): TangoError => this.#gate.closed();
-    const objects = await this.objectPages?.();
+    const objects = await apart(() => this.objectPages?.());
     return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed, objects));
   }
 

@@ -200,7 +200,7 @@ export class Tango extends TangoOfLog {
 
   /** @internal */
   protected override async objectPages(): Promise<ObjectPages> {
-    const { SurveyedPages } = await apart(() => import('./watching/object-pages.ts'));
+    const { SurveyedPages } = await import('./watching/object-pages.ts');
     return new SurveyedPages(this.world);
   }
 

@@ -53,7 +53,7 @@ ranges(
       drop(0);
       add(200);
       const later = object.values();
-      const [first] = later;
+      const first = later[Symbol.iterator]().next().value;
       numbers(1, 190).map(drop);
       add(201);
       assert.equal([...onTrial], [...numbers(0, 200), 999], object.name);

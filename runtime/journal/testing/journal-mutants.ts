@@ -18,7 +18,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'a batch is not synced',
     file: WRITER,
     edits: [['this.file.sync();', '']],
-    seenBy: [SIMULATION, /the store is damaged/],
+    seenBy: [SIMULATION, LOST],
   },
   {
     what: 'the name of a new store is not synced',

@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { Judge } from '../playback/judge.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import type { LogClient } from '../records/log.ts';
@@ -12,6 +13,8 @@ import { CheckpointTable, type PlacedVerdicts } from './checkpoint-table.ts';
 
 const table = suite('checkpoint-table');
 const SPAN = 400;
+// A hundred draws miss a mutant now and then.
+if (IS_LONG) fc.configureGlobal({ numRuns: 1500 });
 
 interface Written {
   readonly mark: number;

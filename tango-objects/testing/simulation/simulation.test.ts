@@ -7,9 +7,9 @@ import { simulateObjects } from './simulated-objects.ts';
 
 const simulation = suite('simulation of objects');
 
-const SEEDS = amount('SEEDS', { short: 3, long: 350 });
+const SEEDS = amount('SEEDS', { short: 3, long: 500 });
 /** After this many seeds, everything rare has happened at least once. */
-const SEEDS_OF_THE_RARE = 350;
+const SEEDS_OF_THE_RARE = 500;
 /** What has to be met for the rest to mean something. */
 const RARE_EVENTS = [
   'commit aborted',
