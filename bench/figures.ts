@@ -44,7 +44,7 @@ export async function measureFigures(headings: readonly string[]): Promise<numbe
       worst = Math.max(worst, exitCode);
       const run = JSON.parse(readFileSync(json, 'utf8')) as Measured;
       const results = run.results.flatMap((one) => one.results);
-      const figures = { results, date: run.date.slice(0, 10) };
+      const figures = { results, heading, date: run.date.slice(0, 10) };
       writeFileSync(PAGE, writeFigures(template, readFileSync(PAGE, 'utf8'), figures));
     }
     return worst;

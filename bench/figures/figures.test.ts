@@ -91,4 +91,15 @@ figures('refuses a section that has no experiment', async () => {
   assert.match(said[0], /^the sections that can be measured are Failures, .*: section=Transfers$/);
 });
 
+figures('puts results only into the section that was measured', () => {
+  const results = [{ name: 'set', unit: 'sets/s', value: 5, parameters: {} }];
+  const text = '# A\n| a | {set} |\n# B\n| b | {set} |';
+  const written = writeFigures(text, text.replaceAll('{set}', 'old'), {
+    results,
+    heading: 'A',
+    date: '',
+  });
+  assert.match(written, /a \| 5.*b \| old/s);
+});
+
 figures.run();

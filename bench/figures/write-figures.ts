@@ -19,6 +19,8 @@ const LINE_MAX = 116;
 export interface Figures {
   readonly results: readonly Result[];
   readonly date: string;
+  /** The only section that gets them: other experiments have results of the same names. */
+  readonly heading?: string;
 }
 
 /** What has no new result stays as it is on the page. */
@@ -27,7 +29,10 @@ export function writeFigures(template: string, page: string, figures: Figures): 
   const sections = sectionsOf(template);
   const names = [...sections.keys()];
   return names
-    .flatMap((name) => fillSection(sections.get(name) ?? [], old.get(name) ?? [], figures))
+    .flatMap((name) => {
+      const own = (figures.heading ?? name) === name ? figures : { ...figures, results: [] };
+      return fillSection(sections.get(name) ?? [], old.get(name) ?? [], own);
+    })
     .join('\n');
 }
 
