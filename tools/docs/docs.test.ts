@@ -17,7 +17,7 @@ docs('install the repository that package.json names', () => {
   for (const { text, right } of installPages()) assert.fixture(text, right);
 });
 
-const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
+const names = readdirSync(join(ROOT, 'docs'))
   .filter((name) => name.endsWith('.md') && (WITH_ADAPTERS || !name.startsWith('adapters')))
   .map((name) => `docs/${name}`);
 testPages(
