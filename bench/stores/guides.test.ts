@@ -26,13 +26,13 @@ let folder = '';
 guides.before.each(() => {
   folder = mkdtempSync(join(tmpdir(), 'tangolog-guide-'));
   symlinkSync(join(ROOT, 'bench/peers/node_modules'), join(folder, 'node_modules'), 'junction');
-  writePrograms('README');
+  writePrograms('moving');
 });
 
 guides.after.each(() => rmSync(folder, { recursive: true, force: true }));
 
 function writePrograms(page: string) {
-  const text = readFileSync(join(ROOT, `docs/moving-${page}.md`), 'utf8');
+  const text = readFileSync(join(ROOT, `docs/${page}.md`), 'utf8');
   const programs = programsOf(text).filter(({ needsPeer }) => needsPeer);
   for (const one of programs) writeFileSync(join(folder, one.name), onThisMachine(one, ''));
   return programs;
@@ -61,7 +61,7 @@ async function moved(
   args: readonly string[],
   env = {},
 ): Promise<Tango> {
-  const [things, exporter, ...others] = writePrograms(page);
+  const [things, exporter, ...others] = writePrograms(`moving-${page}`);
   assert.equal(others, []);
   const output = await node([things.name], env);
   assert.is(unmetClaim(things.claims, output), undefined, output);
