@@ -1,7 +1,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../shared-memory/flight.ts';
+import { NO_RECORD } from '../shared-memory/mailbox.ts';
 import { type GridSizes, gridBytesFor, MailboxGrid } from '../shared-memory/mailbox-grid.ts';
+import { inFlight } from '../shared-memory/testing/flights.ts';
 import { allocateThreadTable, NO_THREAD, ThreadTable } from '../shared-memory/thread-table.ts';
 import type { Actor, ActorContext } from './actor.ts';
 import { ActorHost } from './actor-host.ts';
@@ -322,7 +324,7 @@ actorHost('shows what a long batch sends before the batch ends', () => {
   const shown: boolean[] = [];
   class Watched extends Doubler {
     override receive(message: Message, context: ActorContext): void {
-      shown.push(bench.grid.receiver(1, 0).waiting);
+      shown.push(bench.grid.receiver(1, 0).next() !== NO_RECORD);
       super.receive(message, context);
     }
   }
@@ -342,20 +344,20 @@ actorHost('shows what a long batch sends before the batch ends', () => {
 
 actorHost('is in flight from the first message of a turn on, whatever happens in it', () => {
   const { bench, first, second, berta } = pair();
-  assert.not(bench.threads.inFlight(0));
+  assert.not(inFlight(bench.threads, 0));
   const flights: boolean[] = [];
   let fails = false;
   first.add(ADAM, {
     role: 'looks',
     receive: () => {
-      flights.push(bench.threads.inFlight(0));
+      flights.push(inFlight(bench.threads, 0));
       if (fails) throw new Error('broken by a message');
     },
   });
   send(berta, ADAM, 1);
   settle(second, first);
   assert.equal(flights, [true]);
-  assert.not(bench.threads.inFlight(0), 'a turn has an end');
+  assert.not(inFlight(bench.threads, 0), 'a turn has an end');
   const before = bench.threads.flight(0);
   first.turn();
   assert.is(bench.threads.flight(0), before, 'looking for work is no flight');
@@ -363,7 +365,7 @@ actorHost('is in flight from the first message of a turn on, whatever happens in
   send(berta, ADAM, 2);
   second.turn();
   assert.throws(() => first.turn(), /broken by a message/);
-  assert.not(bench.threads.inFlight(0));
+  assert.not(inFlight(bench.threads, 0));
 });
 
 actorHost('adopts the actor of a message that has come to live here, once', () => {

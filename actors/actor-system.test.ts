@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../shared-memory/flight.ts';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
+import { inFlight } from '../shared-memory/testing/flights.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import { ActorHost } from './actor-host.ts';
@@ -192,7 +193,7 @@ actorSystem('notices a killed thread: tells, marks, retires, and does not replac
   const told = await within(DEADLINE_MS, 'figures asked for before the kill', pending);
   assert.ok(told.length >= 2, 'the living tell theirs all the same');
   assert.is(one.state(2), ThreadState.EXITED);
-  assert.not(one.memory.threads.inFlight(2));
+  assert.not(inFlight(one.memory.threads, 2));
   assert.is(one.state(1), ThreadState.ALIVE);
   assert.ok(one.memory.threads.membershipVersion() > version);
   assert.is(one.exits.length, 1);

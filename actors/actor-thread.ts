@@ -10,7 +10,7 @@ import { exposeControl } from './control.ts';
 import { type LogBuffers, LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
 import { directoryOf } from './placement.ts';
-import { type Counts, ThreadCounters, TURNS_PER_PUBLISH } from './thread-counters.ts';
+import { type Counts, ThreadCounters } from './thread-counters.ts';
 
 /** The startup message: everything a thread needs, structured-cloneable but for the port. */
 export interface ActorThreadData {
@@ -77,15 +77,13 @@ export function runActorThread(
   flight.leave();
   hosted?.(host);
   let stopped = false;
-  let sleeps = 0;
-  let turns = 0;
   const counters = new ThreadCounters(memory.counters.countersOf(data.thread), () => [
-    { received: host.received, sleeps },
+    host,
     ...specs.map(({ actor }) => actor.counts?.() ?? {}),
   ]);
   const duty: Duty = {
     turn: () => {
-      if (++turns % TURNS_PER_PUBLISH === 0) counters.publish();
+      counters.turned();
       const hasWorked = host.turn();
       // A thread that works is not taken for stalled, however long its turns are. One that does not sleeps.
       if (hasWorked) memory.threads.beat(data.thread);
@@ -95,11 +93,7 @@ export function runActorThread(
     untilTimer: () => host.untilTimer(),
     yieldsAfterWork: () => isForIo,
     isForIo,
-    resting: (asleep) => {
-      if (!asleep) return;
-      sleeps++;
-      counters.publish();
-    },
+    resting: counters.resting,
   };
   const control: ActorThreadControl = {
     ready: async () => watched,

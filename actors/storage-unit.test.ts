@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from '../shared-memory/quiescence.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
+import { announce, leave } from '../shared-memory/testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from '../shared-memory/thread-table.ts';
 import { allocateUnit, UnitMemory, type UnitSizes } from '../shared-memory/unit-memory.ts';
 import type { ActorContext } from './actor.ts';
@@ -308,7 +309,7 @@ storageUnit('refuses the seal of a lower epoch, and tells the sealed one', () =>
 
 storageUnit('answers a seal at once; the sealer waits for what is in flight, then reads', () => {
   const bench = new Bench();
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   const { reply, drained } = bench.seal(1);
   assert.is(reply.outcome, OK);
   assert.is(bench.ask(UNIT_WRITE, 0, 1).outcome, SEALED, 'nothing new is served from then on');
@@ -317,7 +318,7 @@ storageUnit('answers a seal at once; the sealer waits for what is in flight, the
   // The operation in flight decides an address before it leaves.
   bench.memory.slots.tryJunk(30);
   assert.not(drained());
-  bench.threads.leave(ANNE);
+  leave(bench.threads, ANNE);
   assert.ok(drained());
   assert.is(bench.memory.slots.writtenLimit(), 31, 'the written limit is read after the drain');
   assert.equal(bench.timers, [], 'the unit itself waits for nothing');
@@ -326,28 +327,28 @@ storageUnit('answers a seal at once; the sealer waits for what is in flight, the
 storageUnit('does not make a sealer wait for flights that begin after the seal', () => {
   const bench = new Bench();
   const { drained } = bench.seal(1);
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   assert.ok(drained(), 'it sees the seal');
 });
 
 storageUnit('answers several sealers, each of whom waits for its own moment', () => {
   const bench = new Bench();
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   const first = bench.seal(1);
-  bench.threads.announce(BERTA);
+  announce(bench.threads, BERTA);
   const second = bench.seal(2);
   assert.equal([first.reply.value, second.reply.value], [1, 2]);
-  bench.threads.leave(ANNE);
+  leave(bench.threads, ANNE);
   assert.ok(first.drained());
   assert.not(second.drained());
-  bench.threads.leave(BERTA);
+  leave(bench.threads, BERTA);
   assert.ok(second.drained());
 });
 
 storageUnit('lets a sealer go on once the thread that was in flight has exited', () => {
   const bench = new Bench();
   bench.threads.claim(ANNE, ANNE + 1);
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   const { drained } = bench.seal(1);
   assert.not(drained());
   bench.threads.markExited(ANNE, bench.threads.incarnation(ANNE));
@@ -373,7 +374,7 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
   chunks.setUsedLimit(chunk, 3);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 3);
   assert.is(slots.watermark(), 3, 'the trim itself does not wait');
   bench.tick();
@@ -381,8 +382,8 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
   assert.is(slots.load(0), REFERENCE);
   assert.is(chunks.freeCount(), 3);
   // A thread that begins now sees the watermark and is not waited for.
-  bench.threads.announce(BERTA);
-  bench.threads.leave(ANNE);
+  announce(bench.threads, BERTA);
+  leave(bench.threads, ANNE);
   bench.tick();
   assert.is(slots.addressLimit(), slots.count + 3);
   assert.is(slots.load(0), 0);
@@ -393,11 +394,11 @@ storageUnit('reclaims what is trimmed only after every thread in flight has left
 storageUnit('reclaims what was trimmed while it waited, too', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 3);
   bench.ask(UNIT_TRIM_PREFIX, 6);
   assert.is(bench.timers.length, 1, 'one wait serves both');
-  bench.threads.leave(ANNE);
+  leave(bench.threads, ANNE);
   bench.finish();
   assert.is(slots.addressLimit(), slots.count + 6);
 });
@@ -422,13 +423,13 @@ storageUnit('finishes the reclaim of a predecessor that died after the trim', ()
   chunks.setUsedLimit(chunk, 4);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 4);
   bench.timers = [];
   bench.unit = bench.newUnit();
   bench.unit.start(bench);
   assert.is(slots.addressLimit(), slots.count, 'the successor waits for those in flight as well');
-  bench.threads.leave(ANNE);
+  leave(bench.threads, ANNE);
   bench.tick();
   assert.is(slots.addressLimit(), slots.count + 4);
   assert.is(chunks.freeCount(), 4);
@@ -481,13 +482,13 @@ storageUnit('reclaims nothing away from home, nor once it has moved', () => {
 storageUnit('reclaims nothing of a memory that was wiped while it waited', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
-  bench.threads.announce(ANNE);
+  announce(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 40);
   bench.memory.wipe(10, 3);
   const chunk = bench.memory.chunks.lease(1, 64, false);
   bench.memory.chunks.setUsedLimit(chunk, 20);
   bench.memory.chunks.retire(chunk);
-  bench.threads.leave(ANNE);
+  leave(bench.threads, ANNE);
   bench.finish();
   assert.is(slots.addressLimit(), slots.count + 10);
   assert.is(bench.memory.chunks.freeCount(), SIZES.chunkCount - 1, 'its bytes are of the new unit');

@@ -4,6 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
+import { announce, inFlight } from '../shared-memory/testing/flights.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import {
   allocateThreadTable,
@@ -142,12 +143,12 @@ watching('clears the flight of the dead, and rings sleeping threads', async () =
   await monitor(bench);
   const victim = await watched(bench, 2);
   await aWhile();
-  table.announce(2);
+  announce(table, 2);
   claim(bench, 4);
   const sleep = table.sleepAsync(4, table.prepareToSleep(4), DEADLINE_MS);
   await victim.terminate();
   await until('its death is known', () => table.state(2) === EXITED);
-  await until('its flight has ended', () => !table.inFlight(2));
+  await until('its flight has ended', () => !inFlight(table, 2));
   assert.is(await sleep, 'ok', 'the sleeper was rung');
 });
 

@@ -15,6 +15,7 @@ import { TangoError } from '../actors/tango-error.ts';
 import { monitorPlace, Watched } from '../actors/watch.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
+import { Figure } from '../shared-memory/journal-figures.ts';
 import { setTimeout } from '../shared-memory/real-time.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
@@ -199,7 +200,7 @@ export async function openWith<T extends Tango>(
       },
     });
     if (recovered !== undefined) await tango.settleIn();
-    if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures.mayLag);
+    if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures[Figure.TOLD_EARLY] !== 0);
     return tango;
   } catch (error) {
     for (const leave of leavings.reverse()) await leave();
@@ -241,8 +242,8 @@ async function untilPenIsBack({ journalPen, threads }: LogMemory): Promise<void>
 function endDisk({ sequencer, journalFigures }: LogMemory): void {
   // The journal may have died before it could say so: threads that block learn it in no other way.
   sequencer.refuse(JOURNAL_ENDED);
-  const { whyEndIsLacking } = journalFigures;
-  if (whyEndIsLacking !== 0 && journalFigures.mayLag) throw endLostError(whyEndIsLacking);
+  const reason = journalFigures[Figure.LACKS_END];
+  if (reason !== 0 && journalFigures[Figure.TOLD_EARLY] !== 0) throw endLostError(reason);
 }
 
 /** The log's first projection, and where its actors live. */

@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from './flight.ts';
 import { Quiescence } from './quiescence.ts';
+import { inFlight } from './testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 
 const flights = suite('flight');
@@ -17,15 +18,15 @@ function fresh(): { table: ThreadTable; flight: Flight } {
 flights('is announced from the first enter to the last leave', () => {
   const { table, flight } = fresh();
   const count = table.flight(THREAD);
-  assert.equal([flight.depth > 0, table.inFlight(THREAD)], [false, false]);
+  assert.equal([flight.depth > 0, inFlight(table, THREAD)], [false, false]);
   flight.enter();
-  assert.equal([flight.depth > 0, table.inFlight(THREAD)], [true, true]);
+  assert.equal([flight.depth > 0, inFlight(table, THREAD)], [true, true]);
   flight.enter();
   flight.leave();
-  assert.equal([flight.depth > 0, table.inFlight(THREAD)], [true, true]);
+  assert.equal([flight.depth > 0, inFlight(table, THREAD)], [true, true]);
   assert.is(table.flight(THREAD), count + 1, 'the table sees only the outermost one');
   flight.leave();
-  assert.equal([flight.depth > 0, table.inFlight(THREAD)], [false, false]);
+  assert.equal([flight.depth > 0, inFlight(table, THREAD)], [false, false]);
   assert.is(table.flight(THREAD), count + 2);
 });
 
@@ -44,7 +45,7 @@ flights('is left once for each enter', () => {
   flight.enter();
   flight.leave();
   assert.throws(() => flight.leave(), /only a thread that has entered/);
-  assert.not(table.inFlight(THREAD));
+  assert.not(inFlight(table, THREAD));
 });
 
 flights('holds a wipe up until it has ended once, however often it begins anew', () => {
@@ -66,16 +67,16 @@ flights('runs foreign code on the ground, however deep it was, and goes on as de
   for (let i = 0; i < 3; i++) flight.enter();
   quiescence.begin();
   const value = flight.outside(() => {
-    assert.equal([flight.depth > 0, table.inFlight(THREAD)], [false, false]);
+    assert.equal([flight.depth > 0, inFlight(table, THREAD)], [false, false]);
     assert.ok(quiescence.passed(), 'no thread waits for foreign code');
     return 42;
   });
   assert.is(value, 42);
-  assert.ok(table.inFlight(THREAD));
+  assert.ok(inFlight(table, THREAD));
   for (let i = 0; i < 2; i++) flight.leave();
-  assert.ok(table.inFlight(THREAD));
+  assert.ok(inFlight(table, THREAD));
   flight.leave();
-  assert.not(table.inFlight(THREAD));
+  assert.not(inFlight(table, THREAD));
 });
 
 flights('comes back from foreign code that throws, or that flies on its own', () => {
@@ -85,24 +86,24 @@ flights('comes back from foreign code that throws, or that flies on its own', ()
     throw new Error('foreign');
   };
   assert.throws(() => flight.outside(broken), /foreign/);
-  assert.ok(table.inFlight(THREAD));
+  assert.ok(inFlight(table, THREAD));
   flight.outside(() => {
     flight.enter();
-    assert.ok(table.inFlight(THREAD));
+    assert.ok(inFlight(table, THREAD));
     flight.leave();
-    assert.not(table.inFlight(THREAD));
+    assert.not(inFlight(table, THREAD));
   });
-  assert.ok(table.inFlight(THREAD));
+  assert.ok(inFlight(table, THREAD));
   flight.leave();
-  flight.outside(() => assert.not(table.inFlight(THREAD)));
-  assert.not(table.inFlight(THREAD), 'a thread on the ground stays there');
+  flight.outside(() => assert.not(inFlight(table, THREAD)));
+  assert.not(inFlight(table, THREAD), 'a thread on the ground stays there');
 });
 
 flights('touches the words of its index no more once it has ended', () => {
   const { table, flight } = fresh();
   flight.enter();
   flight.end();
-  assert.not(table.inFlight(THREAD), 'the end is a leave');
+  assert.not(inFlight(table, THREAD), 'the end is a leave');
   const next = new Flight(table, THREAD);
   next.enter();
   const count = table.flight(THREAD);
@@ -112,7 +113,7 @@ flights('touches the words of its index no more once it has ended', () => {
   flight.end();
   assert.is(table.flight(THREAD), count, 'the index has another tenant');
   next.leave();
-  assert.not(table.inFlight(THREAD));
+  assert.not(inFlight(table, THREAD));
 });
 
 flights('goes on with the count that the tenant before has left', () => {
@@ -125,7 +126,7 @@ flights('goes on with the count that the tenant before has left', () => {
   const next = new Flight(table, THREAD);
   next.enter();
   assert.is.not(table.flight(THREAD), seen, 'no thread waits for a dead one');
-  assert.ok(table.inFlight(THREAD));
+  assert.ok(inFlight(table, THREAD));
 });
 
 flights.run();

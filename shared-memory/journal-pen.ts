@@ -17,8 +17,7 @@ import { LONG_BYTES } from './words.ts';
 export const Pen = { JOURNAL: 0, FREE: -1, DROPPED: -2, SYNC_FAILED: -3, REPLACED: -4 } as const;
 
 const [PEN, WANTED] = [0, 1];
-const [SEGMENT, SEGMENTS, OFFSET, NUMBER, CHECKSUM] = [0, 1, 2, 3, 4];
-const [LAST, MARK, TRIM_MARK, WINDOW, COUNT] = [5, 6, 7, 8, 9];
+const [SEGMENT, SEGMENTS, END, WINDOW, COUNT] = [0, 1, 2, 8, 9];
 
 /** What the next batch follows. */
 export interface BatchEnd {
@@ -65,15 +64,8 @@ export class JournalPen {
   // Plain accesses: everything from here on needs the pen.
 
   get end(): BatchEnd {
-    const end = this.#end;
-    return {
-      offset: end[OFFSET],
-      number: end[NUMBER],
-      checksum: end[CHECKSUM],
-      last: end[LAST],
-      mark: end[MARK],
-      trimMark: end[TRIM_MARK],
-    };
+    const [offset, number, checksum, last, mark, trimMark] = this.#end.subarray(END);
+    return { offset, number, checksum, last, mark, trimMark };
   }
 
   /** Of the last batch. */
@@ -87,7 +79,7 @@ export class JournalPen {
   }
 
   setEnd({ offset, number, checksum, last, mark, trimMark }: BatchEnd, window: number): void {
-    this.#end.set([offset, number, checksum, last, mark, trimMark, window], OFFSET);
+    this.#end.set([offset, number, checksum, last, mark, trimMark, window], END);
   }
 
   setSegment(index: number, count: number): void {

@@ -96,7 +96,7 @@ for (const [actorThreads, threads] of [
       const sender = grid.sender(from, to);
       sender.claim(RECORD_WORDS);
       sender.publish();
-      const waiting = pairs.filter(([a, b]) => grid.receiver(a, b).waiting);
+      const waiting = pairs.filter(([a, b]) => grid.receiver(a, b).next() !== NO_RECORD);
       assert.equal(waiting, [[from, to]]);
       const receiver = grid.receiver(from, to);
       receiver.next();

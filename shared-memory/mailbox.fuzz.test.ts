@@ -79,7 +79,6 @@ class ModelledMailbox {
   }
 
   #receive(): void {
-    assert.is(this.#receiver.waiting, this.#seen < this.#published.length);
     const index = this.#receiver.next();
     if (this.#seen === this.#published.length) {
       assert.is(index, NO_RECORD);

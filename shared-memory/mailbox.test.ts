@@ -72,12 +72,9 @@ mailbox('hides what is claimed and not published', () => {
   send(ends, 3, 10);
   assert.ok(ends.sender.unpublished);
   assert.is(receive(ends), undefined);
-  assert.not(ends.receiver.waiting);
   ends.sender.publish();
   assert.not(ends.sender.unpublished);
-  assert.ok(ends.receiver.waiting);
   assert.equal(receive(ends), [10, 11]);
-  assert.not(ends.receiver.waiting);
 });
 
 mailbox('skips the end of the ring where a record does not fit', () => {

@@ -106,9 +106,4 @@ export class MailboxReceiver extends MailboxEnd {
     Atomics.store(this.words, this.consumed, this.#next);
     return true;
   }
-
-  /** True when a record waits. May be late on the receiver's side. */
-  get waiting(): boolean {
-    return this.#next !== Atomics.load(this.words, this.published);
-  }
 }

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from './quiescence.ts';
+import { announce, inFlight, leave } from './testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 
 const THREADS = 4;
@@ -16,29 +17,29 @@ function fresh(): [Quiescence, ThreadTable] {
 quiescence('has passed when no thread was in flight', () => {
   const [wait, table] = fresh();
   wait.begin();
-  table.announce(0);
+  announce(table, 0);
   assert.ok(wait.passed(), 'later flights are not waited for');
 });
 
 quiescence('waits for every thread that was in flight', () => {
   const [wait, table] = fresh();
-  table.announce(0);
-  table.announce(3);
+  announce(table, 0);
+  announce(table, 3);
   wait.begin();
   assert.not.ok(wait.passed());
-  table.leave(0);
+  leave(table, 0);
   assert.not.ok(wait.passed());
-  table.leave(3);
+  leave(table, 3);
   assert.ok(wait.passed());
 });
 
 quiescence('does not wait for the next operation of the same thread', () => {
   const [wait, table] = fresh();
-  table.announce(2);
+  announce(table, 2);
   wait.begin();
   assert.not.ok(wait.passed());
-  table.leave(2);
-  table.announce(2);
+  leave(table, 2);
+  announce(table, 2);
   assert.ok(wait.passed());
 });
 
@@ -46,7 +47,7 @@ quiescence('stays passed until it begins anew', () => {
   const [wait, table] = fresh();
   wait.begin();
   assert.ok(wait.passed());
-  table.announce(1);
+  announce(table, 1);
   assert.ok(wait.passed());
   wait.begin();
   assert.not.ok(wait.passed());
@@ -55,7 +56,7 @@ quiescence('stays passed until it begins anew', () => {
 quiescence('does not wait for a thread that died in flight', () => {
   const [wait, table] = fresh();
   table.claim(1, 2);
-  table.announce(1);
+  announce(table, 1);
   wait.begin();
   assert.not.ok(wait.passed());
   table.markExited(1, table.incarnation(1));
@@ -65,23 +66,23 @@ quiescence('does not wait for a thread that died in flight', () => {
 quiescence('does not wait for the next tenant of an index whose thread died in flight', () => {
   const [wait, table] = fresh();
   table.claim(1, 2);
-  table.announce(1);
+  announce(table, 1);
   wait.begin();
   table.release(1);
   table.claim(1, 2);
-  table.announce(1);
+  announce(table, 1);
   assert.ok(wait.passed());
 });
 
 quiescence('waits again from now when it is begun again', () => {
   const [wait, table] = fresh();
-  table.announce(0);
+  announce(table, 0);
   wait.begin();
-  table.leave(0);
-  table.announce(1);
+  leave(table, 0);
+  announce(table, 1);
   wait.begin();
   assert.not.ok(wait.passed());
-  table.leave(1);
+  leave(table, 1);
   assert.ok(wait.passed());
 });
 
@@ -96,15 +97,15 @@ quiescence('passes exactly when the operations of the beginning have ended', () 
         if (step === 'begin') {
           awaited.clear();
           for (let other = 0; other < THREADS; other++) {
-            if (table.inFlight(other)) awaited.add(other);
+            if (inFlight(table, other)) awaited.add(other);
           }
           wait.begin();
         } else if (step === 'look') {
           assert.is(wait.passed(), awaited.size === 0);
-        } else if (!table.inFlight(thread)) {
-          table.announce(thread);
+        } else if (!inFlight(table, thread)) {
+          announce(table, thread);
         } else {
-          table.leave(thread);
+          leave(table, thread);
           awaited.delete(thread);
         }
       }

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { announce, inFlight, leave } from './testing/flights.ts';
 import { within } from './testing/within.ts';
 import { allocateThreadTable, NO_THREAD, ThreadTable } from './thread-table.ts';
 import {
@@ -37,7 +38,7 @@ threadTable('is a table of free, idle threads in fresh memory', () => {
   assert.is(table.membershipVersion(), 0);
   for (let thread = 0; thread < THREADS; thread++) {
     assert.is(table.state(thread), FREE);
-    assert.not(table.inFlight(thread));
+    assert.not(inFlight(table, thread));
     assert.is(table.incarnation(thread), 0);
     assert.is(table.heartbeat(thread), 0);
     assert.not(table.attends(thread));
@@ -109,24 +110,24 @@ threadTable('changes its membership version whenever a thread comes or goes', ()
 threadTable('counts flights, and is in flight while the count is odd', () => {
   const table = freshTable();
   const first = table.flight(1);
-  table.announce(1);
-  assert.ok(table.inFlight(1));
-  assert.not(table.inFlight(0));
+  announce(table, 1);
+  assert.ok(inFlight(table, 1));
+  assert.not(inFlight(table, 0));
   assert.is(table.flight(1), first + 1);
-  table.leave(1);
-  assert.not(table.inFlight(1));
+  leave(table, 1);
+  assert.not(inFlight(table, 1));
   assert.is(table.flight(1), first + 2);
-  table.announce(1);
+  announce(table, 1);
   assert.is(table.flight(1), first + 3);
 });
 
 threadTable('refuses to announce twice and to leave twice', () => {
   const table = freshTable();
-  assert.throws(() => table.leave(1), /only a thread in flight leaves/);
-  table.announce(1);
-  assert.throws(() => table.announce(1), /announces itself once/);
-  table.leave(1);
-  assert.throws(() => table.leave(1), /only a thread in flight leaves/);
+  assert.throws(() => leave(table, 1), /only a thread that has entered leaves/);
+  announce(table, 1);
+  assert.throws(() => announce(table, 1), /begins on the ground/);
+  leave(table, 1);
+  assert.throws(() => leave(table, 1), /only a thread that has entered leaves/);
 });
 
 threadTable('counts flights across the wrap', () => {
@@ -134,11 +135,11 @@ threadTable('counts flights across the wrap', () => {
   const table = new ThreadTable(buffer);
   for (const count of [2 ** 31 - 2, -2]) {
     new Int32Array(buffer)[wordOf(2, FLIGHTS_OFFSET)] = count;
-    table.announce(2);
-    assert.ok(table.inFlight(2));
+    announce(table, 2);
+    assert.ok(inFlight(table, 2));
     assert.is(table.flight(2), count + 1);
-    table.leave(2);
-    assert.not(table.inFlight(2));
+    leave(table, 2);
+    assert.not(inFlight(table, 2));
     assert.is(table.flight(2), (count + 2) | 0);
   }
 });
@@ -151,7 +152,7 @@ threadTable('clears what a thread left on that left or died in the middle of it'
   };
   for (const [name, clear] of Object.entries(clears)) {
     const thread = table.claim(0, THREADS);
-    table.announce(thread);
+    announce(table, thread);
     const heard = table.prepareToSleep(thread);
     table.setTurning(thread, true);
     const flight = table.flight(thread);
@@ -178,26 +179,26 @@ threadTable('leaves the next tenant alone when the exit of the last one is told 
   const table = freshTable();
   const thread = table.claim(0, 1);
   const dead = table.incarnation(thread);
-  table.announce(thread);
+  announce(table, thread);
   assert.ok(table.markExited(thread, dead));
   table.release(thread);
   assert.not(table.markExited(thread, dead), 'the index is free');
   assert.is(table.state(thread), FREE);
   assert.is(table.claim(0, 1), thread);
-  table.announce(thread);
+  announce(table, thread);
   const version = table.membershipVersion();
   assert.not(table.markExited(thread, dead));
   assert.is(table.state(thread), ALIVE);
-  assert.ok(table.inFlight(thread));
+  assert.ok(inFlight(table, thread));
   assert.is(table.membershipVersion(), version);
 });
 
 threadTable('begins idle and awake for the next tenant, whatever the last one left', () => {
   const table = freshTable();
-  table.announce(1);
+  announce(table, 1);
   table.prepareToSleep(1);
   table.claim(1, 2);
-  assert.not(table.inFlight(1));
+  assert.not(inFlight(table, 1));
   const heard = table.prepareToSleep(1);
   table.awake(1);
   table.ring(1);

@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { humanise, textTable } from '../../cli/text/table.ts';
-import { Histogram, histogramBytesFor } from '../../shared-memory/histogram.ts';
+import { newHistogram } from '../../shared-memory/histogram.ts';
 import { type Experiment, noteTurns, runExperiment } from './experiment.ts';
 import { measureCheckedGets, measureCopy, measurePieces } from './limits.ts';
 import { latencyResult, latencySpread, measureRate, recordLatencies, spreadOf } from './measure.ts';
@@ -31,13 +31,13 @@ harness('takes the mean of the middle two of an even count', () => {
 });
 
 harness('records latencies in nanoseconds', () => {
-  const histogram = new Histogram(new SharedArrayBuffer(histogramBytesFor()));
-  recordLatencies(histogram, 2, () => {}, clockOf([0.001, 0.003]));
+  const histogram = newHistogram();
+  recordLatencies(histogram, 2, () => {}, clockOf([0.001, 0.002]));
   const { max, count } = histogram;
   const p50 = histogram.percentile(50);
   assert.is(count, 2);
   assert.ok(Math.abs(p50 - 1000) <= 1000 / 64, `${p50} is near 1000`);
-  assert.ok(Math.abs(max - 3000) < 1, `${max} is near 3000`);
+  assert.ok(Math.abs(max - 2000) < 1, `${max} is near 2000`);
 });
 
 /** 1 ms, 2 ms, and so on, the longest first. */
@@ -53,7 +53,7 @@ harness('tells single events by rank', () => {
 
 harness('tells no percentile that ten values are not beyond', () => {
   const namesOf = (count: number): string[] => {
-    const histogram = new Histogram(new SharedArrayBuffer(histogramBytesFor()));
+    const histogram = newHistogram();
     for (const ms of timesMs(count)) histogram.record(ms);
     const names = Object.keys(latencyResult('append', histogram, {}).details ?? {});
     assert.equal(Object.keys(latencySpread('gap', timesMs(count), {}).details ?? {}), names);

@@ -2,7 +2,7 @@
  * Rates and latencies. A rate is measured in several rounds after a warm-up and told as median, min
  * and max of the rounds, since a single figure hides what else the machine was doing.
  */
-import { Histogram, histogramBytesFor } from '../../shared-memory/histogram.ts';
+import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 
 const NANOSECONDS_PER_MS = 1e6;
@@ -67,7 +67,7 @@ export function recordLatencies(
   for (let number = 0; number < count; number++) {
     const startMs = clock();
     operation();
-    histogram.record((clock() - startMs) * NANOSECONDS_PER_MS);
+    recordMs(histogram, clock() - startMs);
   }
 }
 
@@ -81,7 +81,7 @@ export async function recordLatenciesAsync(
   for (let number = 0; number < count; number++) {
     const startMs = clock();
     await operation();
-    histogram.record((clock() - startMs) * NANOSECONDS_PER_MS);
+    recordMs(histogram, clock() - startMs);
   }
 }
 
@@ -90,9 +90,9 @@ export async function recordWarm(
   count: number,
   body: (histogram: Histogram, count: number) => unknown,
 ): Promise<Histogram> {
-  const histogram = new Histogram(new SharedArrayBuffer(histogramBytesFor()));
+  const histogram = newHistogram();
   await body(histogram, Math.ceil(count / 10));
-  histogram.clear();
+  histogram.reset();
   await body(histogram, count);
   return histogram;
 }

@@ -1,14 +1,14 @@
 /** The load threads of `tangolog run`, as the main thread sees them, whatever their load is. */
+
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { type Controlled, connectControl } from '../../actors/control.ts';
 import type { TangoHandle } from '../../index.ts';
 import {
+  allocateCounters,
   CounterTable,
   type CounterValues,
-  countersBytesFor,
-  initializeCounters,
 } from '../../shared-memory/counters.ts';
-import { Histogram, histogramBytesFor } from '../../shared-memory/histogram.ts';
+import { type Histogram, newHistogram } from '../../shared-memory/histogram.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './silences.ts';
 
@@ -41,7 +41,7 @@ export class RunThreads<
   readonly #threads: RunThread<Control>[];
   readonly #counters: CounterTable<Names>;
   readonly #counterBytes: SharedArrayBuffer;
-  readonly #latencies: SharedArrayBuffer;
+  readonly #latencies: readonly Histogram[];
   /** Acknowledgements of all threads. */
   readonly marks = new ServiceMarks();
   /** What a thread threw outside its answers: why it has exited. */
@@ -50,10 +50,9 @@ export class RunThreads<
   constructor(options: RunThreadsOptions<Names, Workload>) {
     const { names, threads } = options;
     this.#options = options;
-    this.#counterBytes = new SharedArrayBuffer(countersBytesFor(names, threads));
-    initializeCounters(this.#counterBytes, 0, names, threads);
-    this.#counters = new CounterTable(names, this.#counterBytes, 0);
-    this.#latencies = new SharedArrayBuffer(threads * histogramBytesFor());
+    this.#counterBytes = allocateCounters(names, threads);
+    this.#counters = new CounterTable(names, this.#counterBytes);
+    this.#latencies = Array.from({ length: threads }, newHistogram);
     this.#threads = Array.from({ length: threads }, (_, thread) => this.#start(thread));
   }
 
@@ -84,10 +83,8 @@ export class RunThreads<
 
   /** Latencies of all threads, merged. */
   latency(): Histogram {
-    const all = new Histogram(new ArrayBuffer(histogramBytesFor()));
-    for (let thread = 0; thread < this.#threads.length; thread++) {
-      all.mergeFrom(new Histogram(this.#latencies, thread * histogramBytesFor()));
-    }
+    const all = newHistogram();
+    for (const one of this.#latencies) all.add(one);
     return all;
   }
 
@@ -130,7 +127,7 @@ export class RunThreads<
     const { port1, port2 } = new MessageChannel();
     const shared = {
       counters: this.#counterBytes,
-      latencies: this.#latencies,
+      latency: this.#latencies[thread],
       marks: this.marks.buffer,
     };
     const own = { thread, control: port2 };

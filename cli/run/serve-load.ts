@@ -3,10 +3,8 @@ import { type MessagePort, workerData } from 'node:worker_threads';
 import { exposeControl } from '../../actors/control.ts';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
 import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
-import { Histogram, histogramBytesFor } from '../../shared-memory/histogram.ts';
+import { type Histogram, recordMs } from '../../shared-memory/histogram.ts';
 import { ServiceMarks } from './silences.ts';
-
-const NANOSECONDS_PER_MS = 1e6;
 
 /** The startup message. */
 export interface RunThreadData<Workload> {
@@ -14,7 +12,7 @@ export interface RunThreadData<Workload> {
   readonly workload: Workload;
   readonly thread: number;
   readonly counters: SharedArrayBuffer;
-  readonly latencies: SharedArrayBuffer;
+  readonly latency: Histogram;
   readonly marks: SharedArrayBuffer;
   readonly control: MessagePort;
 }
@@ -70,7 +68,7 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
   /** Something was acknowledged that began at `startMs`. */
   protected acknowledged(startMs: number): void {
     const nowMs = performance.now();
-    this.parts.latency.record((nowMs - startMs) * NANOSECONDS_PER_MS);
+    recordMs(this.parts.latency, nowMs - startMs);
     this.parts.marks.mark(nowMs);
   }
 }
@@ -87,8 +85,8 @@ export async function serveLoad<Workload, const Names extends readonly string[]>
     tango,
     workload,
     thread,
-    counters: new CounterTable(names, data.counters, 0).countersOf(thread),
-    latency: new Histogram(data.latencies, thread * histogramBytesFor()),
+    counters: new CounterTable(names, data.counters).countersOf(thread),
+    latency: data.latency,
     marks: new ServiceMarks(data.marks),
   });
   // The port is closed only after the answer has been sent.

@@ -3,7 +3,9 @@
  *
  *   next decided positions, in order ──▶ one batch ──▶ write ──▶ sync ──▶ durable mark
  */
+
 import { assert } from '../../shared-memory/assert.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import { LOG_NEWS } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { PlaceCheck } from './disk-folder.ts';
@@ -61,7 +63,12 @@ export class JournalStep {
       if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
       return written;
     });
-    journalFigures.synced(bytes, client.context.now() - startedMs, this.writer.bytes);
+    const ms = client.context.now() - startedMs;
+    journalFigures[Figure.SYNCS]++;
+    journalFigures[Figure.BYTES] += bytes;
+    journalFigures[Figure.LAST_MS] = ms;
+    journalFigures[Figure.SLOWEST_MS] = Math.max(journalFigures[Figure.SLOWEST_MS], ms);
+    journalFigures[Figure.FILE_BYTES] = this.writer.bytes;
   }
 
   /** Tells all threads what the disk has. */

@@ -3,9 +3,11 @@
  * It looks at the log like any reader, in flight; for the disk it waits outside of flights. While no thread
  * waits for it, it leaves the pen to callers (caller-step.ts). All that a successor needs is in the file.
  */
+
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -117,10 +119,10 @@ export class Journal implements Actor {
     sequencer.refuse(JOURNAL_ENDED);
     try {
       if (this.#failure === 0) this.#writeEnd();
-      else if (this.#failure !== JOURNAL_ENDED) journalFigures.lacksEnd(this.#failure);
+      else if (this.#failure !== JOURNAL_ENDED) journalFigures[Figure.LACKS_END] = this.#failure;
     } catch (error) {
       // The next life finds what was synced.
-      journalFigures.lacksEnd(isFull(error as Error) ? DISK_FULL : failureOf(error));
+      journalFigures[Figure.LACKS_END] = isFull(error as Error) ? DISK_FULL : failureOf(error);
     }
     this.#failure = JOURNAL_ENDED;
     this.#store?.file.close();

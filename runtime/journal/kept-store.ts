@@ -1,8 +1,10 @@
 /** The owner's side of a log on disk: one process at a time opens its store, and fills the log from it. */
+
 import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import { performance } from '../../shared-memory/real-time.ts';
 import { invalid } from '../log/arguments.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
@@ -128,7 +130,7 @@ export function fillFrom({ file, shape }: StoreFile, memory: LogMemory): Journal
   memory.threads.numberFrom(threads);
   const first = firstWindow(memory);
   writeOpened(file, shape, contents, first);
-  memory.journalFigures.opened(file.size());
+  memory.journalFigures[Figure.FILE_BYTES] = file.size();
   memory.sequencer.raiseDurableMark(tail);
   memory.sequencer.grantBelow(tail + first);
   return contents;

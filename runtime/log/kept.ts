@@ -1,9 +1,11 @@
 /** Waiting until the disk has what callers are told (protocol.md#durable). */
+
 import { clientActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { journalThread } from '../../actors/placement.ts';
 import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import type { TangoError } from '../../actors/tango-error.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { diskError, isRefusedByDisk } from './disk-error.ts';
 import { Line } from './line.ts';
@@ -159,7 +161,7 @@ export class KeptResults {
     const { journalFigures, journalPen } = this.#client.memory;
     // A thread with several callers has better things to do than to wait for the disk.
     const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
-    const isQuick = journalPen.isOffered && journalFigures.lastMs < OWN_SYNC_MS_MAX;
+    const isQuick = journalPen.isOffered && journalFigures[Figure.LAST_MS] < OWN_SYNC_MS_MAX;
     if (!isAlone || !isQuick) return this.ask();
     if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk);
     this.#writesSoon = true;

@@ -6,10 +6,10 @@ import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
+import { APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
-import { APPENDS_PER_TIMED } from './client-counters.ts';
 import type { InnerClient } from './log-access.ts';
 import type { StagingPlaces } from './staging-places.ts';
 

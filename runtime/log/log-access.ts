@@ -5,12 +5,12 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ActorId, Message } from '../../actors/message.ts';
 import type { OneSided } from '../../actors/one-sided.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
+import type { Tally } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { PayloadScratch } from '../../shared-memory/entry-writer.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { StagingPlace } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { ClientCounters } from './client-counters.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
 import type { Procedure } from './procedure.ts';
 import type { RequestHandler } from './request-table.ts';
@@ -41,7 +41,7 @@ export interface LogAccess {
   readonly memory: LogMemory;
   readonly context: ActorContext;
   readonly times: ClientTimes;
-  readonly counters: ClientCounters;
+  readonly counters: Tally;
   readonly membership: Membership;
   /** Of a thread that does not change the log by itself. */
   readonly gateway: GatewayCalls | undefined;

@@ -1,9 +1,11 @@
 /** A user's thread: hosts its log client. Runs, and keeps the thread alive, only during operations. */
+
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { directoryOf, journalThread } from '../../actors/placement.ts';
-import { ThreadCounters, TURNS_PER_PUBLISH } from '../../actors/thread-counters.ts';
+import { ThreadCounters } from '../../actors/thread-counters.ts';
 import { type Duty, Idle } from '../../shared-memory/idle.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import {
   clearInterval,
   clearTimeout,
@@ -61,8 +63,6 @@ export class MailboxLink {
   #left = false;
   #restTimer: Timer | undefined;
   #turnScheduled = false;
-  #sleeps = 0;
-  #turns = 0;
   #calls = 0;
 
   constructor(options: MailboxLinkOptions) {
@@ -89,6 +89,8 @@ export class MailboxLink {
     this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
+    const counts = [this.#host, this.client.counters];
+    this.#counters = new ThreadCounters(memory.counters.countersOf(thread), () => counts);
     let settled = 0;
     this.#duty = {
       turn: () => {
@@ -100,16 +102,8 @@ export class MailboxLink {
       yieldsAfterWork: () => this.client.settled !== settled,
       // A cluster answers after milliseconds.
       isForIo: gateway !== undefined,
-      resting: (asleep) => {
-        if (!asleep) return;
-        this.#sleeps++;
-        this.#counters.publish();
-      },
+      resting: this.#counters.resting,
     };
-    this.#counters = new ThreadCounters(memory.counters.countersOf(thread), () => [
-      { received: this.#host.received, sleeps: this.#sleeps },
-      this.client.counters,
-    ]);
   }
 
   /** Called after each rest: from then on restLater() has to be called again. */
@@ -203,7 +197,7 @@ export class MailboxLink {
   /** As `kept`, for a caller that may have asked for a durability of its own. */
   keptFor(durability: Durability | undefined): KeptResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.kept : this.#disk;
-    if (this.#disk !== undefined) this.client.memory.journalFigures.toldEarly();
+    if (this.#disk !== undefined) this.client.memory.journalFigures[Figure.TOLD_EARLY] = 1;
     return undefined;
   }
 
@@ -272,8 +266,7 @@ export class MailboxLink {
 
   #turn(): boolean {
     if (this.#left) return false;
-    // A thread that never rests shows its counters all the same.
-    if (++this.#turns % TURNS_PER_PUBLISH === 0) this.#counters.publish();
+    this.#counters.turned();
     return this.#host.turn();
   }
 

@@ -1,6 +1,8 @@
 /** The figures that `tango.stats()` has, and where they come from. */
+
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -86,10 +88,10 @@ export function diskStats(memory: LogMemory, recovered: Recovered | undefined): 
   const { sequencer, journalFigures } = memory;
   return {
     behind: Math.max(0, sequencer.tail() - sequencer.durableMark()),
-    syncs: journalFigures.syncs,
-    bytes: journalFigures.bytes,
-    slowestSyncMs: journalFigures.slowestMs,
-    fileBytes: journalFigures.fileBytes,
+    syncs: journalFigures[Figure.SYNCS],
+    bytes: journalFigures[Figure.BYTES],
+    slowestSyncMs: journalFigures[Figure.SLOWEST_MS],
+    fileBytes: journalFigures[Figure.FILE_BYTES],
     recovered,
   };
 }

@@ -4,7 +4,7 @@ import { TangoError, withCaller } from '../../actors/tango-error.ts';
 import { checkInteger, checkSignal, invalid } from '../../runtime/log/arguments.ts';
 import { takeTurns } from '../../runtime/log/loop-turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
-import { Histogram, histogramBytesFor } from '../../shared-memory/histogram.ts';
+import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitingLine } from '../waiting-line.ts';
 import { Conditions } from './conditions.ts';
@@ -20,7 +20,7 @@ import type { TaskOutcome } from './task-call.ts';
 import { errorFrom } from './task-error.ts';
 import type { TaskArguments, TaskModule, TaskName, TaskResult } from './task-types.ts';
 
-/** In milliseconds; percentiles are within 1/64. All are 0 if there was no task. */
+/** In milliseconds, to three digits. All are 0 if there was no task. */
 export interface TaskTimes {
   readonly count: number;
   readonly mean: number;
@@ -60,8 +60,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly #maxQueue: number;
   /** Asked whenever a task has begun or ended, or waits no more. */
   readonly #conditions = new Conditions();
-  readonly #runTimes = new Histogram(new ArrayBuffer(histogramBytesFor()));
-  readonly #waitTimes = new Histogram(new ArrayBuffer(histogramBytesFor()));
+  readonly #runTimes = newHistogram();
+  readonly #waitTimes = newHistogram();
   readonly #onClosed: () => void;
   #completed = 0;
   #failed = 0;
@@ -106,8 +106,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     const began = performance.now();
     try {
       const outcome = await this.#runInTurn({ task, input }, transferList, signal);
-      this.#runTimes.record(outcome.ms * NS_PER_MS);
-      this.#waitTimes.record((performance.now() - began - outcome.ms) * NS_PER_MS);
+      recordMs(this.#runTimes, outcome.ms);
+      recordMs(this.#waitTimes, performance.now() - began - outcome.ms);
       if ('error' in outcome) throw errorFrom(outcome.error);
       this.#completed++;
       return outcome.value as TaskResult<M, K>;
@@ -203,7 +203,7 @@ function timesOf(histogram: Histogram): TaskTimes {
   const percentile = (percent: number): number => histogram.percentile(percent) / NS_PER_MS;
   return {
     count: histogram.count,
-    mean: histogram.mean / NS_PER_MS,
+    mean: histogram.count === 0 ? 0 : histogram.mean / NS_PER_MS,
     p50: percentile(50),
     p90: percentile(90),
     p99: percentile(99),

@@ -2,6 +2,7 @@
  * What the CORFU paper states, case by case, on the production classes in the simulator. The world
  * is calm unless a test says otherwise: a message takes 0.01 ms of virtual time.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
@@ -19,6 +20,7 @@ import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Staging } from '../../../shared-memory/staging.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { announce, leave } from '../../../shared-memory/testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { allocateUnit, UnitMemory } from '../../../shared-memory/unit-memory.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
@@ -154,14 +156,14 @@ corfu('a sealer waits for the write in progress, and the highest address counts 
   const { threads } = log.memory;
   const { slots } = log.memory.unit(0);
   const reference = staged(log, 0, 5, 'in progress');
-  threads.announce(log.bystander);
+  announce(threads, log.bystander);
   const change = log.run(ANNE, (client) => reconfigure(client, ({ map }) => nextIn(map, 1)));
   log.world.run({ untilMs: 20 });
   assert.is(slots.sealedEpoch(), 1);
   assert.is(change.outcome, undefined);
   // The operation had looked at the epoch before the seal came.
   assert.is(slots.tryWrite(5, reference), OK);
-  threads.leave(log.bystander);
+  leave(threads, log.bystander);
   assert.is(log.value(change).epoch, 2);
   assert.is(slots.writtenLimit(), 6);
   assert.is(log.tail, 6);
@@ -447,12 +449,12 @@ corfu('nothing below a prefix trim is read, even while its memory waits to be re
   const log = calmLog();
   log.appended(ANNE, 'old');
   const { threads } = log.memory;
-  threads.announce(log.bystander);
+  announce(threads, log.bystander);
   log.ran(BERTA, (client) => trimPrefix(client, 1));
   // The slot still refers to the entry: a reader may be looking at it.
   assert.is(log.memory.unit(1).slots.addressLimit(), 64);
   assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'trimmed');
-  threads.leave(log.bystander);
+  leave(threads, log.bystander);
   log.world.run();
   assert.is(log.memory.unit(1).slots.addressLimit(), 65);
   assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'trimmed');

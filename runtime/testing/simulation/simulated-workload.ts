@@ -4,12 +4,14 @@
  * Then nothing fails any more: everything under way has to end, every position is decided, and what
  * happened is checked against the contract. Throws at the first thing wrong.
  */
+
 import { clientActor, unitActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { CreateWorld } from '../../../actors/testing/simulation/simulate-seeds.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
+import { announce, leave } from '../../../shared-memory/testing/flights.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -181,9 +183,9 @@ class Seed {
     const { threads } = this.#log.memory;
     const { bystander } = this.#log;
     const begin = random.exponential(10);
-    this.#world.schedule(begin, () => threads.announce(bystander));
+    this.#world.schedule(begin, () => announce(threads, bystander));
     const end = begin + Math.min(random.exponential(50), HELD_BACK_MS_MAX);
-    this.#world.schedule(end, () => threads.leave(bystander));
+    this.#world.schedule(end, () => leave(threads, bystander));
   }
 
   /** Brings the log back to full strength, as the housekeeper does where there is one. */

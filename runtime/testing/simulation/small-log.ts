@@ -1,10 +1,11 @@
 /** The memory of every log whose steps a test chooses: without mailboxes, for some dozens of entries. */
+
 import { HOMES, sequencerActor } from '../../../actors/actor-ids.ts';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import { hostingThreads, placeActors, settle } from '../../../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../../../actors/projection.ts';
 import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
-import { countersBytesFor, initializeCounters } from '../../../shared-memory/counters.ts';
+import { allocateCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
 import { allocateHomeTable } from '../../../shared-memory/home-table.ts';
 import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
@@ -71,8 +72,7 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
     headroomChunks: 2,
   };
   const threads = sizes.actorThreads + sizes.attachMax;
-  const counters = new SharedArrayBuffer(countersBytesFor(THREAD_COUNTERS, threads));
-  initializeCounters(counters, 0, THREAD_COUNTERS, threads);
+  const counters = allocateCounters(THREAD_COUNTERS, threads);
   return {
     sizes: {
       storageUnits,

@@ -1,4 +1,5 @@
 /** Words that are claimed once: write-once registers, and indexes of the thread table. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allocateThreadTable, NO_THREAD, ThreadTable } from '../../thread-table.ts';
@@ -12,6 +13,7 @@ import {
 import { WORD_BYTES } from '../../words.ts';
 import { allocateRegisters, WriteOnceRegisters } from '../../write-once-registers.ts';
 import { someOf } from '../amounts.ts';
+import { announce, inFlight } from '../flights.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { quietly } from './watched-memory.ts';
@@ -163,7 +165,7 @@ function exits(tell: Tell, isNext: boolean): Program {
   const buffer = allocateThreadTable(1);
   const after = new ThreadTable(buffer);
   after.claim(0, 1);
-  after.announce(0);
+  announce(after, 0);
   after.prepareToSleep(0);
   const [dead, version] = [after.incarnation(0), after.membershipVersion()];
   const view = (): ThreadTable => quietly(() => new ThreadTable(buffer));
@@ -175,7 +177,7 @@ function exits(tell: Tell, isNext: boolean): Program {
         if (!isNext) return told;
         table.release(0);
         assert.is(table.claim(0, 1), 0, 'the index is free');
-        table.announce(0);
+        announce(table, 0);
         table.prepareToSleep(0);
         return told;
       },
@@ -187,12 +189,12 @@ function exits(tell: Tell, isNext: boolean): Program {
       assert.ok(told === 1 || (glance.kills > 0 && told === 0), 'a death is told once');
       if (isNext && owner.state === 'ended') {
         assert.is(after.state(0), ThreadState.ALIVE, 'the next tenant lives');
-        assert.ok(after.inFlight(0), 'the next tenant is in flight');
+        assert.ok(inFlight(after, 0), 'the next tenant is in flight');
         const sleeps = new Int32Array(buffer)[wordAt(SLEEPS_OFFSET)];
         assert.is(sleeps & 1, 1, 'the next tenant can be rung');
       } else if (!isNext) {
         assert.is(after.state(0), ThreadState.EXITED, 'the dead are seen as dead');
-        assert.not(after.inFlight(0), 'the dead are not in flight');
+        assert.not(inFlight(after, 0), 'the dead are not in flight');
         assert.ok(after.membershipVersion() > version, 'hosts learn of it');
       }
     },

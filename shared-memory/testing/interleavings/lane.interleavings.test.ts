@@ -2,6 +2,7 @@
  * A Lane compares the notices, and looks at nothing else: against a thread that seals, raises a notice, and
  * waits for those in flight.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EntryKind } from '../../entry-layout.ts';
@@ -14,6 +15,7 @@ import { SlotOutcome } from '../../slots-layout.ts';
 import { Staging } from '../../staging.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
+import { announce, leave } from '../flights.ts';
 import { assertFinds, explore } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { allocateSmallUnit, payloadOf, readEntry, viewsOn } from './unit-programs.ts';
@@ -65,9 +67,9 @@ type Append = (memory: Memory, thread: number) => number;
 const inFlight: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const lane = laneOn(memory, thread, threads);
-  threads.announce(thread);
+  announce(threads, thread);
   const position = lane.append(PAYLOAD, [], false, EntryKind.APPLICATION, 0);
-  threads.leave(thread);
+  leave(threads, thread);
   return position;
 };
 
@@ -76,9 +78,9 @@ const looksEarly: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const early = threads.notices();
   const lane = laneOn(memory, thread, { notices: () => early } as ThreadTable);
-  threads.announce(thread);
+  announce(threads, thread);
   const position = lane.append(PAYLOAD, [], false, EntryKind.APPLICATION, 0);
-  threads.leave(thread);
+  leave(threads, thread);
   return position;
 };
 

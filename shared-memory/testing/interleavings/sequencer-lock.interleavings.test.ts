@@ -2,6 +2,7 @@
  * The sequencer's step under its lock: against another one, a death inside, a seal that reads the
  * tail, and a new build of the stream state.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from '../../quiescence.ts';
@@ -11,6 +12,7 @@ import { allocateSequencer } from '../../sequencer-sizes.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { WORD_BYTES } from '../../words.ts';
 import { someOf } from '../amounts.ts';
+import { announce, leave } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Glance, Program } from './machine.ts';
 import { note } from './thread-history.ts';
@@ -221,9 +223,9 @@ function sealingInFlight(announces: boolean): Program {
   const tableOn = (): ThreadTable => quietly(() => new ThreadTable(flights));
   const inFlight = (owner: number, thread: number) => () => {
     const table = tableOn();
-    if (announces) table.announce(thread);
+    if (announces) announce(table, thread);
     const position = grantLocked(buffer, owner, EPOCH);
-    if (announces) table.leave(thread);
+    if (announces) leave(table, thread);
     return position;
   };
   return {

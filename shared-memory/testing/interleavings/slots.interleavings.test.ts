@@ -14,6 +14,7 @@ import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { LONG_BYTES, raiseLong } from '../../words.ts';
 import { someOf } from '../amounts.ts';
+import { announce, leave } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program, Region } from './machine.ts';
 import {
@@ -270,10 +271,10 @@ function grantedWrite(flies: boolean): Program {
     threads: {
       writer: () => {
         const threads = tableOn();
-        if (flies) threads.announce(0);
+        if (flies) announce(threads, 0);
         Atomics.store(new Int32Array(tail), 0, 1);
         const outcome = viewsOn(unit).slots.tryWriteGranted(0, GRANTED);
-        if (flies) threads.leave(0);
+        if (flies) leave(threads, 0);
         return outcome;
       },
       unit: () => {

@@ -3,6 +3,7 @@
  * every thread in flight has left, then it is wiped. Writers announce themselves, load the projection
  * hint, and change a slot only if they know of no newer projection.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from '../../quiescence.ts';
@@ -11,6 +12,7 @@ import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { allocateRegisters, WriteOnceRegisters } from '../../write-once-registers.ts';
 import { someOf } from '../amounts.ts';
+import { announce, inFlight, leave } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { allocateSmallUnit, SIZES, viewsOn } from './unit-programs.ts';
@@ -39,18 +41,18 @@ type Write = (memory: Memory, thread: number) => void;
 
 const announceFirst: Write = (memory, thread) => {
   const [threads, registers] = [tableOn(memory), registersOn(memory)];
-  threads.announce(thread);
+  announce(threads, thread);
   if (registers.highestHint() === OLD) change(memory, thread);
-  threads.leave(thread);
+  leave(threads, thread);
 };
 
 /** Broken on purpose: the hint is loaded, then the thread announces itself. */
 const checkFirst: Write = (memory, thread) => {
   const [threads, registers] = [tableOn(memory), registersOn(memory)];
   const old = registers.highestHint() === OLD;
-  threads.announce(thread);
+  announce(threads, thread);
   if (old) change(memory, thread);
-  threads.leave(thread);
+  leave(threads, thread);
 };
 
 function change({ unit }: Memory, thread: number): void {
@@ -135,7 +137,7 @@ function wiping(options: Wiping): Program {
     killable,
     atEnd(glance) {
       for (let thread = 0; thread < writers; thread++) {
-        assert.not(table.inFlight(thread), 'no thread is in flight for ever');
+        assert.not(inFlight(table, thread), 'no thread is in flight for ever');
       }
       if (glance.thread('wiper').outcome !== true) return;
       for (let address = 0; address < SIZES.slotCount; address++) {
