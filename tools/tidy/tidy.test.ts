@@ -76,6 +76,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/cluster/etcd/etcd-options.ts',
   'runtime/cluster/etcd/grpc-connection.ts',
   'runtime/cluster/etcd/waiters.ts',
+  'actors/conditions.ts',
   // Give tests a cluster.
   'runtime/cluster/testing/certificates.ts',
   'runtime/cluster/testing/cluster-contract.ts',
