@@ -100,10 +100,7 @@ export class KeyIndexes<K, V> {
   /** undefined: removes the key. */
   #put(id: KeyId, filed: Filed<K> | undefined): void {
     const before = this.#filed.get(id);
-    for (const index of this.#indexes) {
-      if (before !== undefined) index.remove(id, before);
-      if (filed !== undefined) index.add(id, filed);
-    }
+    for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(id, before, filed);
     if (filed === undefined) this.#filed.delete(id);
     else this.#filed.set(id, filed);
     this.#undo?.push(() => this.#put(id, before));

@@ -77,27 +77,31 @@ export class MapIndex<K> {
     this.#entries = entries;
   }
 
-  /** AFTER the entry was set in the map. */
-  add(id: KeyId, filed: Filed<K>): void {
-    for (const place of this.#placesOf(filed)) {
-      const others = this.#byPlace.get(place) ?? new GrowingMap();
-      if (others.size === 0) this.#byPlace.set(place, others);
-      others.set(id, filed);
-      if (this.#ordered === undefined) continue;
-      const value = orderedValue(place);
-      // The next range says what is wrong.
-      if (value === undefined) this.#ordered = undefined;
-      else this.#setRow(this.#ordered, rowOf(value, filed));
-    }
+  /** AFTER the entry was changed in the map. undefined: it was absent, or is now. */
+  replace(id: KeyId, before: Filed<K> | undefined, filed: Filed<K> | undefined): void {
+    const old = this.#placesOf(before);
+    const places = this.#placesOf(filed);
+    // Most changes leave most values of an index as they are.
+    for (let i = 0; i < old.length; i++) if (old[i] !== places[i]) this.#remove(id, before!, old[i]);
+    for (let i = 0; i < places.length; i++) this.#add(id, filed!, places[i]);
   }
 
-  remove(id: KeyId, filed: Filed<K>): void {
-    for (const place of this.#placesOf(filed)) {
-      const there = this.#byPlace.get(place);
-      there?.delete(id);
-      if (there?.size === 0) this.#byPlace.delete(place);
-      this.#ordered?.delete(rowOf(orderedValue(place), filed));
-    }
+  #add(id: KeyId, filed: Filed<K>, place: ObjectKey): void {
+    const others = this.#byPlace.get(place) ?? new GrowingMap();
+    if (others.size === 0) this.#byPlace.set(place, others);
+    others.set(id, filed);
+    if (this.#ordered === undefined) return;
+    const value = orderedValue(place);
+    // The next range says what is wrong.
+    if (value === undefined) this.#ordered = undefined;
+    else this.#setRow(this.#ordered, rowOf(value, filed));
+  }
+
+  #remove(id: KeyId, filed: Filed<K>, place: ObjectKey): void {
+    const there = this.#byPlace.get(place);
+    there?.delete(id);
+    if (there?.size === 0) this.#byPlace.delete(place);
+    this.#ordered?.delete(rowOf(orderedValue(place), filed));
   }
 
   /** In the order of the map. Throws ERR_INVALID_ARGUMENT if the function threw for some key. */
@@ -131,8 +135,8 @@ export class MapIndex<K> {
     ordered.set(row, this.#entries.get(row.key), 0, this.#entries.deadline(row.key));
   }
 
-  #placesOf(filed: Filed<K>): readonly ObjectKey[] {
-    const places = filed.places[this.#number] ?? [];
+  #placesOf(filed: Filed<K> | undefined): readonly ObjectKey[] {
+    const places = filed?.places[this.#number] ?? [];
     if (Array.isArray(places)) return places;
     return [typeof places === 'string' ? places : FAILED];
   }
