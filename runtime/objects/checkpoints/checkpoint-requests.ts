@@ -23,8 +23,8 @@ const [BUSY_MS, RESTING_MS] = [3, 120];
 const LOOK_MS = 0.5;
 /** A thread that appends less between two looks rests. */
 const APPENDS_AT_REST = 64;
-/** After so many appends a busy thread writes one unasked: threads that rest play them at their next read. */
-const [APPENDS_MAX, APPENDS_MAX_ALONE] = [2 ** 14, 2 ** 17];
+/** On disk even a busy thread writes one after so many: the next start has no thread to ask. */
+const APPENDS_ON_DISK_MAX = 2 ** 16;
 /** Unasked, the states must take at most this part of what was written since the last checkpoint. */
 const PART_UNASKED = 1 / 8;
 
@@ -51,7 +51,7 @@ export class CheckpointRequests {
   /** Whether another thread waits for a checkpoint, or one is due unasked. */
   get isDue(): boolean {
     const isAsked = this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
-    return isAsked || this.#isResting || this.#isLong();
+    return isAsked || this.#isResting || this.#isLongOnDisk();
   }
 
   /** Up to where a checkpoint is due; undefined: up to where this thread has played. Due once. */
@@ -114,13 +114,10 @@ export class CheckpointRequests {
     return (yield* newestCheckpoint(this.#client, this.#loader))?.covered ?? 0;
   }
 
-  #isLong(): boolean {
+  #isLongOnDisk(): boolean {
     const { counters, memory } = this.#client;
-    const appends = counters.appends - this.#then.appends;
-    if (appends < ENTRIES_MIN) return false;
-    // The next start from disk plays what is above the last checkpoint.
-    const isLong = appends >= APPENDS_MAX_ALONE || memory.sequencer.isKept;
-    return (isLong || (appends >= APPENDS_MAX && this.#hasOthers())) && this.#isWorth();
+    const isLong = counters.appends - this.#then.appends >= APPENDS_ON_DISK_MAX;
+    return isLong && memory.sequencer.isKept && this.#isWorth();
   }
 
   #hasOthers(): boolean {
