@@ -1,7 +1,7 @@
 /** `tangolog/express-rate-limit`: limits that hold for all threads together. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
-import { addHit, type HitMap, type Hits, readHits, refundHit } from './hits.ts';
-import { checkMap, type GivenMap, transact } from './maps.ts';
+import { addHit, HitCounts, type Hits, refundHit } from './hits.ts';
+import { type AnyMap, checkMap, type GivenMap } from './maps.ts';
 
 /** The `store` of one limiter. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
 export function store(map: GivenMap<string, number>): TangoRateLimitStore {
@@ -12,12 +12,12 @@ class TangoRateLimitStore implements Store {
   /** With the name of the class, this tells the package whether two limiters count in one place. */
   readonly prefix: string;
   readonly localKeys = false;
-  readonly #map: HitMap;
+  readonly #counts: HitCounts;
   /** The package's default, until it calls init(). */
   #windowMs = 60_000;
 
-  constructor(map: HitMap) {
-    this.#map = map;
+  constructor(map: AnyMap<string, number>) {
+    this.#counts = new HitCounts(map);
     this.prefix = `${map.name}:`;
   }
 
@@ -26,24 +26,24 @@ class TangoRateLimitStore implements Store {
   }
 
   async get(key: string): Promise<ClientRateLimitInfo | undefined> {
-    const hits = await transact(this.#map, () => readHits(this.#map, key));
+    const hits = await this.#counts.change(key, (same) => same);
     return hits && infoOf(hits);
   }
 
   increment(key: string): Promise<ClientRateLimitInfo> {
-    return transact(this.#map, () => infoOf(addHit(this.#map, key, this.#windowMs)));
+    return this.#counts.change(key, (hits, now) => addHit(hits, now, this.#windowMs)).then(infoOf);
   }
 
   async decrement(key: string): Promise<void> {
-    await transact(this.#map, () => refundHit(this.#map, key));
+    await this.#counts.change(key, refundHit);
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.#map.delete(key);
+    await this.#counts.change(key, () => undefined);
   }
 
   resetAll(): Promise<void> {
-    return this.#map.clear();
+    return this.#counts.clear();
   }
 }
 

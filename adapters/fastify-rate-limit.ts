@@ -1,8 +1,8 @@
 /** `tangolog/fastify-rate-limit`: limits that hold for all threads together. */
 import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/rate-limit';
 import { type Callback, callBack } from './call-back.ts';
-import { addHit, type HitMap, type Hits, readHits, refundHit } from './hits.ts';
-import { checkMap, type GivenMap, transact, ttlOf } from './maps.ts';
+import { addHit, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
+import { checkMap, type GivenMap } from './maps.ts';
 
 /** What the plugin passes for a limit; its own types leave all of this out. */
 interface Limit {
@@ -21,46 +21,44 @@ interface State {
 
 /** The `store` of one registration of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
 export function store(map: GivenMap<string, number>): FastifyRateLimitStoreCtor {
-  const checked = checkMap<string, number>(map);
+  const counts = new HitCounts(checkMap<string, number>(map));
   return class extends LimitStore {
     constructor(limit: object) {
-      super(checked, limit, 'global|');
+      super(counts, limit, 'global|');
     }
   };
 }
 
 class LimitStore implements FastifyRateLimitStore {
-  readonly #map: HitMap;
+  readonly #counts: HitCounts;
   readonly #limit: Limit;
   readonly #prefix: string;
   /** How many children have each name. */
   readonly #children = new Map<string, number>();
 
-  constructor(map: HitMap, limit: Limit, prefix: string) {
-    this.#map = map;
+  constructor(counts: HitCounts, limit: Limit, prefix: string) {
+    this.#counts = counts;
     this.#limit = limit;
     this.#prefix = prefix;
   }
 
   incr(client: string, callback: Callback<State>, windowMs: number, max: number): void {
-    const key = this.#prefix + client;
-    this.#answer(callback, () => {
-      const hits = addHit(this.#map, key, windowMs);
+    this.#answer(client, callback, (before, now) => {
+      const hits = addHit(before, now, windowMs);
       const { continueExceeding, exponentialBackoff } = this.#limit;
       if (hits.count <= max || !(continueExceeding || exponentialBackoff)) return hits;
       const windows = continueExceeding ? 1 : 2 ** (hits.count - max - 1);
       const waitMs = Math.min(Math.max(windowMs, 1) * windows, Number.MAX_SAFE_INTEGER);
-      this.#map.touchSync(key, ttlOf(waitMs));
-      return { count: hits.count, endsAt: Date.now() + waitMs };
+      return { count: hits.count, endsAt: now + waitMs };
     });
   }
 
   read(client: string, callback: Callback<State>): void {
-    this.#answer(callback, () => readHits(this.#map, this.#prefix + client));
+    this.#answer(client, callback, (same) => same);
   }
 
   decr(client: string, callback: Callback<State>): void {
-    this.#answer(callback, () => refundHit(this.#map, this.#prefix + client));
+    this.#answer(client, callback, refundHit);
   }
 
   /** A limit that counts separately, under a prefix that every thread arrives at by itself. */
@@ -68,11 +66,11 @@ class LimitStore implements FastifyRateLimitStore {
     const name = nameOf(limit);
     const nth = (this.#children.get(name) ?? 0) + 1;
     this.#children.set(name, nth);
-    return new LimitStore(this.#map, limit, `${name} #${nth}|`);
+    return new LimitStore(this.#counts, limit, `${name} #${nth}|`);
   }
 
-  #answer(callback: Callback<State>, body: () => Hits | undefined): void {
-    callBack(callback, () => transact(this.#map, () => stateOf(body())));
+  #answer(client: string, callback: Callback<State>, step: Step): void {
+    callBack(callback, () => this.#counts.change(this.#prefix + client, step).then(stateOf));
   }
 }
 

@@ -1,7 +1,6 @@
 /** What both rate limiters keep: a count per key, whose deadline is the end of its window. */
-import { type AnyMap, ttlOf } from './maps.ts';
-
-export type HitMap = AnyMap<string, number>;
+import { type AnyMap, transact, ttlOf } from './maps.ts';
+import { Rounds } from './rounds.ts';
 
 export interface Hits {
   readonly count: number;
@@ -9,25 +8,78 @@ export interface Hits {
   readonly endsAt: number;
 }
 
-// All three belong in the body of a transaction, so that count and deadline are those of one window.
-
 /** undefined: the key has no window. */
-export function readHits(map: HitMap, key: string): Hits | undefined {
-  const endsAt = map.expiresAt(key);
-  return endsAt === undefined ? undefined : { count: map.get(key)!, endsAt };
+type Window = Hits | undefined;
+
+/** Returns the window after a call, the same one if nothing changes. It may run again. */
+export type Step<T extends Window = Window> = (hits: Window, now: number) => T;
+
+interface Call {
+  readonly key: string;
+  readonly step: Step;
+  done(hits: Window): void;
+  failed(error: unknown): void;
+}
+
+export class HitCounts {
+  readonly #map: AnyMap<string, number>;
+  readonly #rounds = new Rounds<Call>((calls) => void this.#run(calls));
+
+  constructor(map: AnyMap<string, number>) {
+    this.#map = map;
+  }
+
+  /** Atomic. Resolves to what `step` has returned. */
+  change<T extends Window>(key: string, step: Step<T>): Promise<T> {
+    return new Promise((done, failed) => {
+      this.#rounds.add({ key: String(key), step, done: done as Call['done'], failed });
+    });
+  }
+
+  clear(): Promise<void> {
+    this.#rounds.end();
+    return this.#map.clear();
+  }
+
+  async #run(calls: readonly Call[]): Promise<void> {
+    try {
+      const results = await transact(this.#map, () => this.#count(calls));
+      for (let i = 0; i < calls.length; i++) calls[i].done(results[i]);
+    } catch (error) {
+      for (const { failed } of calls) failed(error);
+    }
+  }
+
+  /** All reads come BEFORE the first change, so that nothing has to be made on trial. */
+  #count(calls: readonly Call[]): Window[] {
+    const map = this.#map;
+    const now = Date.now();
+    const changed = new Map<string, Window>();
+    const results = calls.map(({ key, step }) => {
+      const before = changed.has(key) ? changed.get(key) : this.#read(key);
+      const after = step(before, now);
+      if (after !== before) changed.set(key, after);
+      return after;
+    });
+    changed.forEach((hits, key) => {
+      if (hits === undefined) map.deleteSync(key);
+      else map.setUntilSync(key, hits.count, Math.min(hits.endsAt, now + ttlOf(Infinity)));
+    });
+    return results;
+  }
+
+  #read(key: string): Window {
+    const endsAt = this.#map.expiresAt(key);
+    return endsAt === undefined ? undefined : { count: this.#map.get(key)!, endsAt };
+  }
 }
 
 /** The first hit opens a window; later ones leave its end where it is. */
-export function addHit(map: HitMap, key: string, windowMs: number): Hits {
-  const endsAt = map.expiresAt(key);
-  if (endsAt !== undefined) return { count: map.updateSync(key, (count = 0) => count + 1), endsAt };
-  map.setSync(key, 1, { ttlMs: ttlOf(windowMs) });
-  return { count: 1, endsAt: map.expiresAt(key)! };
+export function addHit(hits: Window, now: number, windowMs: number): Hits {
+  return { count: (hits?.count ?? 0) + 1, endsAt: hits?.endsAt ?? now + ttlOf(windowMs) };
 }
 
 /** Opens no window, and stops at zero. */
-export function refundHit(map: HitMap, key: string): Hits | undefined {
-  const hits = readHits(map, key);
-  if (hits === undefined || hits.count === 0) return hits;
-  return { count: map.updateSync(key, () => hits.count - 1), endsAt: hits.endsAt };
+export function refundHit(hits: Window): Window {
+  return hits?.count ? { count: hits.count - 1, endsAt: hits.endsAt } : hits;
 }

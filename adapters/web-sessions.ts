@@ -1,5 +1,7 @@
 /** What both session stores keep: JSON under the id of a session, for as long as its cookie is valid. */
+
 import { type AnyMap, checkMap, type GivenMap, invalid, ttlOf } from './maps.ts';
+import { Rounds } from './rounds.ts';
 
 export interface SessionStoreOptions {
   /** How long a session whose cookie has no end is kept after it was saved or touched; default: a day. */
@@ -13,11 +15,14 @@ interface WebSession {
 const DAY_MS = 86_400_000;
 
 export class WebSessions<Session extends WebSession> {
-  readonly map: AnyMap<string, string>;
+  readonly #map: AnyMap<string, string>;
+  readonly #rounds = new Rounds<{ readonly key: string; begin(): void }>((calls) => {
+    for (const call of calls) call.begin();
+  });
   readonly #ttlMs: number;
 
   constructor(map: GivenMap<string, string>, options: SessionStoreOptions = {}) {
-    this.map = checkMap<string, string>(map);
+    this.#map = checkMap<string, string>(map);
     if (typeof options !== 'object' || options === null) {
       throw invalid('options', options, 'an object');
     }
@@ -28,37 +33,57 @@ export class WebSessions<Session extends WebSession> {
     this.#ttlMs = ttlMs;
   }
 
+  /** With all changes that were called for. */
+  get map(): AnyMap<string, string> {
+    this.#rounds.end();
+    return this.#map;
+  }
+
   /** A copy that the caller may change. */
   get(id: string): Session | undefined {
-    const json = this.map.get(id);
+    this.#rounds.end(id);
+    const json = this.#map.get(id);
     if (json === undefined) return undefined;
     const session: Session = JSON.parse(json);
     if (!session.cookie?.expires) return session;
     // After a touch the saved date may be past, and saving it again would end the session.
-    const endsAt = this.map.expiresAt(id);
+    const endsAt = this.#map.expiresAt(id);
     if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
     return session;
   }
 
   set(id: string, session: Session): Promise<void> {
-    const leftMs = this.#leftMs(session);
-    if (leftMs <= 0) return this.destroy(id);
-    return this.map.set(id, JSON.stringify(session), { ttlMs: ttlOf(leftMs) });
+    const json = JSON.stringify(session);
+    return this.#change(id, this.#endOf(session), (ttlMs) => this.#map.set(id, json, { ttlMs }));
   }
 
   /** Writes no data: that would undo what another request has saved, or revive a destroyed session. */
-  async touch(id: string, session: Session): Promise<void> {
-    const leftMs = this.#leftMs(session);
-    await (leftMs <= 0 ? this.map.delete(id) : this.map.touch(id, ttlOf(leftMs)));
+  touch(id: string, session: Session): Promise<void> {
+    return this.#change(id, this.#endOf(session), (ttlMs) => this.#map.touch(id, ttlMs));
   }
 
   async destroy(id: string): Promise<void> {
     await this.map.delete(id);
   }
 
-  #leftMs({ cookie }: Session): number {
+  /** Calls `change` at the end of the round, or deletes the session if it has ended by then. */
+  #change(id: string, endsAt: number, change: (ttlMs: number) => Promise<unknown>): Promise<void> {
+    return new Promise((done, failed) => {
+      const begin = (): void => {
+        const leftMs = endsAt - Date.now();
+        try {
+          (leftMs <= 0 ? this.#map.delete(id) : change(ttlOf(leftMs))).then(() => done(), failed);
+        } catch (error) {
+          failed(error);
+        }
+      };
+      this.#rounds.add({ key: id, begin });
+    });
+  }
+
+  #endOf({ cookie }: Session): number {
     // An invalid date is saved as none, and is for the package to report.
     const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
-    return Number.isNaN(endsAt) ? this.#ttlMs : endsAt - Date.now();
+    return Number.isNaN(endsAt) ? Date.now() + this.#ttlMs : endsAt;
   }
 }

@@ -143,6 +143,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     return this.transactSync(() => this.#updated(key, fn, options));
   }
 
+  /** @internal As setSync, with the deadline itself. */
+  setUntilSync(key: K, value: V, deadline: number): void {
+    if (Number.isNaN(deadline)) throw invalid('ttlMs', deadline, 'a number');
+    const own = this.keyOf(key);
+    this.watchDeadlines();
+    this.writeSync(setting(own, this.#encoded(value), deadline), [own]);
+  }
+
   /** @internal For imports: as setIfAbsent, with a deadline that may have passed. */
   importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const own = this.keyOf(key);
@@ -220,10 +228,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     }
     const value = fn(this.valueCodec === undefined ? ownCopyOf(before) : before);
     if (deadline === NEVER) this.setSync(key, value);
-    else {
-      const own = this.keyOf(key);
-      this.writeSync(setting(own, this.#encoded(value), deadline), [own]);
-    }
+    else this.setUntilSync(key, value, deadline);
     return value;
   }
 }
