@@ -65,6 +65,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     super(binding);
     this.#binding = binding;
     this.stored = entries;
+    // A class of the application may do with them what it likes.
+    this.ownsOperations = this.apply === MapView.prototype.apply;
     const { codec, indexes, values = where } = checkMapOptions<K, V>('a map', binding.options);
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
     this.valueCodec = codec;

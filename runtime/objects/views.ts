@@ -338,7 +338,7 @@ export class Views {
         current.readsWait ||= kept !== undefined;
         current.read(participant, key === undefined ? undefined : encodeKey(key));
       },
-      isInBody: () => this.transactions.isInBody,
+      isInBody: () => running.length > 0 && this.transactions.isInBody,
       learnDrops: () => this.#learnDrops(),
       change: (update, asksResult, term, operation) =>
         this.#plain.change({ participant, update, asksResult, term, operation, kept }),

@@ -347,7 +347,7 @@ large('what a view was restored to is not told again before its next change', as
 large('a view that was restored goes back to its beginning where a history begins there', () => {
   const changes = [5, 7, 9].map((by): [Update, ApplyContext] => {
     const bytes = encodeValue(by, 'a change');
-    const operation = { bytes, start: 0, end: bytes.length, operation: undefined };
+    const operation = { bytes, head: 0, start: 0, end: bytes.length, operation: undefined };
     const update = { kind: RecordKind.UPDATE, object: 5, keys: [], ...operation } as const;
     return [update, { position: by, index: 0, update: 0, from: by }];
   });
@@ -369,7 +369,7 @@ large('a view that was restored goes back to its beginning where a history begin
 
 large('a history that goes from one checkpoint to the next does not grow by itself', () => {
   const bytes = encodeValue(5, 'a change');
-  const operation = { bytes, start: 0, end: bytes.length, operation: undefined };
+  const operation = { bytes, head: 0, start: 0, end: bytes.length, operation: undefined };
   const update = { kind: RecordKind.UPDATE, object: 5, keys: [], ...operation } as const;
   let state = detachedObject(Sum, 5, 'sum').player.state();
   let length = 0;

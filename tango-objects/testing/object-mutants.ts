@@ -127,7 +127,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a drop is no change of the object',
     file: 'runtime/objects/hosting/directory',
-    edits: [['this.#binding.changeSync(dropOf(entry.id), false);', '']],
+    edits: [['this.#binding.changeSync(updateWith(entry.id, [], new Uint8Array(0)), false);', '']],
     seenBy: [DROP, 'begins again'],
   },
   {

@@ -256,16 +256,19 @@ types('a call that is refused within apply() leaves the results of others alone'
   const other = await logs.attach(tango);
   const object = await tango.object(Telling, 'telling');
   const theirs = await other.object(Telling, 'telling');
-  const first = object.add('first');
-  theirs.addSync('theirs');
-  let within = Promise.resolve('');
-  Telling.told = (line) => {
-    if (line === 'theirs') within = object.add('within');
-  };
-  const second = object.add('second');
+  const within: Promise<string>[] = [];
+  // Its first change is played when a call is made, its second when the calls are sent.
+  const results = ['first', 'second'].map((own) => {
+    Telling.told = () => {};
+    theirs.addSync('theirs');
+    Telling.told = (line) => {
+      if (line === 'theirs') within.push(codeOf(() => object.add('within')));
+    };
+    return object.add(own);
+  });
+  assert.equal(await Promise.all(results), ['first is there', 'second is there']);
   Telling.told = () => {};
-  assert.is(await codeOf(() => within), 'ERR_UNSUPPORTED');
-  assert.equal(await Promise.all([first, second]), ['first is there', 'second is there']);
+  assert.equal(await Promise.all(within), ['ERR_UNSUPPORTED', 'ERR_UNSUPPORTED']);
 });
 
 types.run();

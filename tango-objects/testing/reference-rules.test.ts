@@ -5,12 +5,14 @@
  *   keeper: reads a value ──▶ appends it again ──▶ mark ──▶ states ──▶ record ──▶ trim
  *   between any two of them: a change, a deletion, another keeper, a view that lags, a death
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { RELOCATION_KEYS, type Update } from '../../runtime/objects/records/record.ts';
+import { updateOf as encodedUpdate } from '../../runtime/objects/records/record-writer.ts';
 import { RELOCATE } from '../map-operation.ts';
 import type { Tango } from '../tango.ts';
 import type { TangoLogMap } from '../tango-log-map.ts';
@@ -52,7 +54,7 @@ function setOf(key: string, value: string): Update {
 
 /** As the thread that compacts appends it, for a value that is alone in its entry. */
 function relocationOf(key: string, value: string, position: number): Update {
-  return { ...updateOf(M, [RELOCATE, key, value, position, 0, 0]), keys: RELOCATION_KEYS };
+  return encodedUpdate(M, RELOCATION_KEYS, [RELOCATE, key, value, position, 0, 0], () => 1);
 }
 
 function isTrimmed(tango: Tango, position: number): boolean {

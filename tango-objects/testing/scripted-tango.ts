@@ -23,7 +23,11 @@ import {
   RecordKind,
   type Update,
 } from '../../runtime/objects/records/record.ts';
-import { encodeBatch, encodeRecord } from '../../runtime/objects/records/record-writer.ts';
+import {
+  encodeBatch,
+  encodeRecord,
+  updateWith,
+} from '../../runtime/objects/records/record-writer.ts';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { attachAs } from '../../runtime/open.ts';
@@ -38,9 +42,7 @@ interface Around {
 }
 
 export function updateOf(object: ObjectId, operation: unknown, ...keys: unknown[]): Update {
-  const bytes = encodeValue(operation, 'the change');
-  const coded = { bytes, start: 0, end: bytes.length, operation: undefined };
-  return { kind: RecordKind.UPDATE, object, keys: keys.map(encodeKey), ...coded };
+  return updateWith(object, keys.map(encodeKey), encodeValue(operation, 'the change'));
 }
 
 /** What a transaction has read: a key, or without one the whole object. */

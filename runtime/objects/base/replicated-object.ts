@@ -1,11 +1,11 @@
 /** What every replicated object is made of: a view that apply() alone changes, in log order. */
 import { types } from 'node:util';
 import { TangoError } from '../../../actors/tango-error.ts';
-import { updateOf } from '../records/encoded-update.ts';
 import { trimmedError } from '../records/entry-loader.ts';
 import { inTurns } from '../records/log.ts';
 import { isSamePlace, type LogReference } from '../records/log-reference.ts';
 import { RELOCATION_KEYS, type Update } from '../records/record.ts';
+import { updateOf } from '../records/record-writer.ts';
 import { encodeKey } from '../values/object-key.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
@@ -21,7 +21,6 @@ import {
   type Restoring,
   restoreState,
 } from './object-state.ts';
-import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
 
@@ -32,6 +31,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
   #failure: TangoError | undefined;
   #isApplying = false;
   readonly #framesOf = (operation: unknown): number => this.framesOf(operation as Operation);
+  /** @internal Its operations are lists that it makes itself, and never changes: they need no copies. */
+  protected ownsOperations = false;
   /** Nothing was changed or restored yet. */
   #isFresh = true;
   /** The state before the first change; undefined: the object could not give it. */
@@ -257,14 +258,14 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   async #changed<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
     const update = this.#updateOf(operation, keys);
-    return this.#result<R>(resultOf(await this.#binding.change(update, true, term, operation)));
+    return this.#result<R>((await this.#binding.change(update, true, term, operation))?.result);
   }
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
     if (this.#failure !== undefined) this.#checkDropped();
     this.check(operation);
     const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
-    return updateOf(this.#binding.id, own, operation, this.#framesOf);
+    return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
   }
 
   #checkDropped(): void {
@@ -291,7 +292,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#isApplying = true;
     try {
-      const result = this.apply(operationOf(update) as Operation, at);
+      const operation = (this.ownsOperations && update.operation) || operationOf(update);
+      const result = this.apply(operation as Operation, at);
       if (typeof result === 'object' && types.isPromise(result))
         throw new TypeError('apply() has returned a promise');
       return result;

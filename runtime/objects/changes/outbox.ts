@@ -31,7 +31,7 @@ import {
 } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
-import { type Change, type ChangeCompletion, ChangeQueue, type Taken } from './change-queue.ts';
+import { type Change, type ChangeCompletion, ChangeQueue, type Parcel } from './change-queue.ts';
 import type { Straight } from './straight.ts';
 
 export interface OutboxWorld {
@@ -43,7 +43,7 @@ export interface OutboxWorld {
   readonly precedence: Precedence;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
   readonly room: Room;
-  readonly straight: Pick<Straight, 'isFree' | 'append'>;
+  readonly straight: Pick<Straight, 'isFree' | 'isQuiet' | 'append'>;
   /** By how many bytes the changes make the states larger; below 0: smaller. */
   readonly growthOf: (records: readonly ObjectRecord[]) => number;
 }
@@ -53,7 +53,7 @@ type Outcome = RecordOutcome | undefined;
 
 /** Changes that there is room for. `admission`: undefined where nothing had to be asked. */
 interface Admitted {
-  readonly taken: Taken;
+  readonly taken: Parcel;
   readonly admission: Admission | undefined;
 }
 
@@ -90,7 +90,7 @@ export class Outbox {
 
   /** Nothing waits, and nothing is on its way to the log. */
   get isIdle(): boolean {
-    return !this.#isSending && this.#waiting.length === 0;
+    return !this.#isSending && this.#waiting.first === undefined;
   }
 
   /**
@@ -99,7 +99,7 @@ export class Outbox {
    */
   get isOpen(): boolean {
     const { playback, straight } = this.#world;
-    if (this.#isSending || this.#waiting.length > 0) return false;
+    if (this.#isSending || this.#waiting.first !== undefined) return false;
     const mayChange = !playback.isOccupied && !playback.isFrozen && !playback.isApplying;
     return mayChange && straight.isFree();
   }
@@ -127,14 +127,19 @@ export class Outbox {
     if (!asksOutcome) return COMMITTED;
     const outcome = new Settled<Outcome>();
     if (isHeld) holds.hold(position);
-    const change = { record, bytes, asksOutcome, completion: outcome, term };
+    const change = { record, bytes, asksOutcome, completion: outcome, index: 0, term };
     this.#run(this.#learn([change], number, sent.position, position));
     return outcome;
   }
 
+  /** True: the log is open, this thread knows of all drops, and no apply() runs. */
+  get isUndisturbed(): boolean {
+    return this.#world.straight.isQuiet && !this.#world.playback.isApplying;
+  }
+
   /** Whether something waits that the next change would be sent with. */
   get hasWaiting(): boolean {
-    return this.#waiting.length > 0;
+    return this.#waiting.first !== undefined;
   }
 
   /** Settled as soon as the outbox is idle. */
@@ -165,10 +170,11 @@ export class Outbox {
     asksOutcome: boolean,
     completion: ChangeCompletion,
     term = this.session.term,
+    index = 0,
   ): Change {
     const bytes = recordBytes(record);
     this.sizes.check(bytes);
-    return { record, bytes, asksOutcome, completion, term };
+    return { record, bytes, asksOutcome, completion, index, term };
   }
 
   /** Sends what waits. If an entry is under way, the rest follows it. Does not block. */
@@ -177,7 +183,7 @@ export class Outbox {
     if (this.#isLooping) return;
     this.#isLooping = true;
     try {
-      while (!this.#isSending && this.#waiting.length > 0) {
+      while (!this.#isSending && this.#waiting.first !== undefined) {
         if (this.#world.straight.isFree() && this.#trySendAll()) continue;
         this.#isSending = true;
         this.#run(this.#sendLater(), () => {
@@ -202,16 +208,13 @@ export class Outbox {
   /** Sends what fits in one entry on the straight way. False: nothing was sent. */
   #trySendAll(): boolean {
     const { playback, session, straight } = this.#world;
-    const { changes, streams, bytes, asksOutcome, isLarge } = this.#waiting.take();
+    const { isLarge, term } = this.#waiting.first!;
+    if (isLarge || term < session.losses) return false;
+    const { changes, streams, bytes, asksOutcome } = this.#waiting.take();
     const { position } = playback;
-    let isOpen = !isLarge;
-    const records: ObjectRecord[] = [];
-    for (let i = 0; i < changes.length; i++) {
-      records.push(changes[i].record);
-      if (changes[i].term < session.losses) isOpen = false;
-    }
+    const records = changes.map(({ record }) => record);
     const number = this.#number + 1;
-    const sent = isOpen ? straight.append(number, records, streams, bytes, asksOutcome) : undefined;
+    const sent = straight.append(number, records, streams, bytes, asksOutcome);
     if (sent === undefined) {
       this.#waiting.putBack(changes);
       return false;
@@ -249,7 +252,7 @@ export class Outbox {
     } catch (error) {
       this.#outcomes.delete(number);
       holds.release(held);
-      for (const { completion } of changes) completion.failed(error);
+      fail(changes, error);
       return;
     } finally {
       if (admitted.admission !== undefined) compaction.release();
@@ -277,7 +280,8 @@ export class Outbox {
     const isPassed = playback.position < client.memory.sequencer.trimMark();
     try {
       // To learn the outcome of a change, playback starts from a checkpoint first, and skips no entry.
-      if (isPassed && this.#waiting.asksOutcome) yield* ran(client, playback.playTo(client.tail()));
+      if (isPassed && this.#waiting.first?.asksOutcome)
+        yield* ran(client, playback.playTo(client.tail()));
       else if (precedence.isOthers) yield* ran(client, precedence.makeWay());
     } catch {}
   }
@@ -299,7 +303,7 @@ export class Outbox {
           admission = yield* this.#admit(taken);
           this.#waiting.putBack(changes.slice(1));
         } catch {
-          for (const { completion } of changes) completion.failed(error);
+          fail(changes, error);
           return undefined;
         }
       }
@@ -310,7 +314,7 @@ export class Outbox {
   }
 
   /** Throws ERR_LOG_FULL without room; the log itself reports any other problem. */
-  *#admit({ changes, bytes, isLarge, streams }: Taken): CallSteps<Admission> {
+  *#admit({ changes, bytes, isLarge, streams }: Parcel): CallSteps<Admission> {
     const { client, room, compaction, growthOf } = this.#world;
     const inParts = isLarge ? room.ofParts(bytes) : 0;
     const inEntry = room.ofEntry(isLarge ? this.sizes.ofNames(bytes) : bytes, streams.length);
@@ -332,7 +336,7 @@ export class Outbox {
     const isOver = ({ term }: Change): boolean => session.isOver(term);
     if (!changes.some(isOver)) return false;
     this.#waiting.putBack(changes.filter((change) => !isOver(change)));
-    for (const { completion } of changes.filter(isOver)) completion.failed(session.refusal());
+    for (const change of changes.filter(isOver)) fail([change], session.refusal());
     return true;
   }
 
@@ -423,7 +427,7 @@ export class Outbox {
   ): CallSteps<void> {
     const { client, holds, playback } = this.#world;
     this.#outcomes.set(number, undefined);
-    for (const { asksOutcome, completion } of changes) if (!asksOutcome) completion.done(undefined);
+    for (const one of changes) if (!one.asksOutcome) one.completion.done(undefined, one.index);
     let failure: unknown = passed(position);
     try {
       yield* ran(client, playback.playTo(position + 1));
@@ -433,17 +437,21 @@ export class Outbox {
     const outcomes = this.#outcomes.get(number);
     this.#outcomes.delete(number);
     holds.release(held);
-    for (const [i, { asksOutcome, completion }] of changes.entries()) {
+    for (const [i, { asksOutcome, completion, index }] of changes.entries()) {
       if (!asksOutcome) continue;
-      if (outcomes === undefined) completion.failed(failure);
-      else completion.done(outcomes[i]);
+      if (outcomes === undefined) completion.failed(failure, index);
+      else completion.done(outcomes[i], index);
     }
   }
 
   #tell(changes: readonly Change[], outcomes: readonly RecordOutcome[] | undefined): void {
     for (let i = 0; i < changes.length; i++) {
-      const { asksOutcome, completion } = changes[i];
-      completion.done(asksOutcome ? outcomes?.[i] : undefined);
+      const { asksOutcome, completion, index } = changes[i];
+      completion.done(asksOutcome ? outcomes?.[i] : undefined, index);
     }
   }
+}
+
+function fail(changes: readonly Change[], error: unknown): void {
+  for (const { completion, index } of changes) completion.failed(error, index);
 }

@@ -4,7 +4,7 @@
  * again, and appended only if it has an effect by then.
  */
 import { TangoError } from '../../../actors/tango-error.ts';
-import { type RecordOutcome, resultOf } from '../base/playback-listener.ts';
+import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { Participant } from '../base/trials.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { Playback } from '../playback/playback.ts';
@@ -61,37 +61,48 @@ export class PlainChanges {
   /** Sent at the end of the turn, together with whatever else the turn changes. */
   change(change: PlainChange): Promise<Outcome> {
     const { link, gate, line, outbox } = this.#world;
-    // What waits in the line, or for room, must not keep others from their callers.
-    const isAlone =
-      line.first !== undefined || change.update.end - change.update.start > SHORT_BYTES_MAX;
-    const isShared =
-      !isAlone && this.#promises?.isOver === false && this.#promises.kept === change.kept;
-    const promises = isShared ? this.#promises! : new TurnPromises(gate, change.kept);
-    const told = promises.add();
-    let isSent = false;
+    const { update, kept } = change;
+    let promises: TurnPromises;
+    let queued: Change;
+    let isAlone: boolean;
     try {
-      this.#check(change.participant);
+      if (!outbox.isUndisturbed) this.#check(change.participant);
       this.mayBePending = true;
-      if (this.#seemsIdle(change)) line.call(this.#looked(change), told);
-      else {
-        const queued = outbox.changeOf(change.update, change.asksResult, told, change.term);
-        if (line.first === undefined) this.#sendSoon(queued);
-        else line.addChange(queued);
-        isSent = true;
+      // With others it costs no entry of its own, so it is sent even if it has no effect.
+      const isWithOthers = line.first === undefined && outbox.hasWaiting;
+      if (!isWithOthers && this.#seemsIdle(change)) {
+        return this.#apart(kept, this.#looked(change));
       }
+      // What waits in the line, or for room, must not keep others from their callers.
+      isAlone = line.first !== undefined || update.end - update.start > SHORT_BYTES_MAX;
+      promises =
+        !isAlone && this.#promises?.takes(kept) ? this.#promises : new TurnPromises(gate, kept);
+      queued = outbox.changeOf(update, change.asksResult, promises, change.term, promises.count);
     } catch (error) {
-      told.failed(error);
+      return this.#apart(kept, undefined, error);
     }
-    // Not longer: it belongs to the async context of its first caller.
-    this.#promises = this.#sendsSoon && !isAlone ? promises : undefined;
-    return isSent ? told.result : link.inTurns(told.result);
+    // Only until flush(): it belongs to the async context of its first caller.
+    this.#promises = isAlone ? undefined : promises;
+    if (line.first !== undefined) line.addChange(queued);
+    else {
+      outbox.take(queued);
+      if (!this.#sendsSoon) link.atTurnEnd(this.flush);
+      this.#sendsSoon = true;
+    }
+    return promises.add();
   }
 
-  #sendSoon(change: Change): void {
-    this.#world.outbox.take(change);
-    if (this.#sendsSoon) return;
-    this.#sendsSoon = true;
-    this.#world.link.atTurnEnd(() => this.flush());
+  /** The promise of a change that takes `steps` of its own, or is refused with `error`. */
+  #apart(
+    kept: KeptResults | undefined,
+    steps?: CallSteps<Outcome>,
+    error?: unknown,
+  ): Promise<Outcome> {
+    const caller = new TurnPromises(this.#world.gate, kept);
+    const result = caller.add();
+    if (steps === undefined) caller.failed(error);
+    else this.#world.line.call(steps, caller);
+    return this.#world.link.inTurns(result);
   }
 
   /** As change, but returns the result; blocks. */
@@ -109,10 +120,10 @@ export class PlainChanges {
         ? outbox.trySend(update, asksResult, update.end - update.start, term)
         : undefined;
     if (told === undefined || told instanceof Settled) {
-      return resultOf(this.#settled(change, isIdle, told));
+      return this.#settled(change, isIdle, told)?.result;
     }
     if (change.kept !== undefined) gate.runSync(link.awaitKept);
-    return asksResult ? resultOf(told) : undefined;
+    return asksResult ? told.result : undefined;
   }
 
   /** Blocks until the change has ended. `sent`: it is in the log already. */
@@ -132,14 +143,14 @@ export class PlainChanges {
   }
 
   /** Sends what this turn has changed so far. */
-  flush(): void {
+  readonly flush = (): void => {
     if (!this.#sendsSoon) return;
     this.#sendsSoon = false;
     this.#promises = undefined;
     this.#world.outbox.send();
     this.#world.called(false);
     this.#world.link.kick();
-  }
+  };
 
   /** Blocks until all that this thread has called has taken effect. */
   settle(): void {
@@ -193,7 +204,7 @@ export class PlainChanges {
     if (client.gateway !== undefined) yield* ran(client, client.gateway.sync());
     yield* caughtUp(client, playback);
     if (!participant.hasEffect(update) && !outbox.session.isOver(ownTerm)) {
-      return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;
+      return asksResult ? { committed: true, result: participant.make(update) } : undefined;
     }
     const outcome = new Settled<Outcome>();
     outbox.submit(update, asksResult, outcome, ownTerm);

@@ -64,6 +64,11 @@ export class Straight {
     this.#seen = CLOSED;
   }
 
+  /** Whether there was no notice since the way was last found free. */
+  get isQuiet(): boolean {
+    return this.#world.client.memory.threads.notices() === this.#seen;
+  }
+
   /** Whether nothing outside of this thread's own calls stands against it. Ask BEFORE each append. */
   isFree(): boolean {
     const { counters, memory } = this.#world.client;

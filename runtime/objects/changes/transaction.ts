@@ -12,22 +12,15 @@ import {
   type ObjectId,
   type Read,
   RecordKind,
+  recordBytes,
   type Update,
-  updateBytes,
 } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 import { added, NO_ELEMENTS } from '../values/short-list.ts';
 
-interface Changed {
-  readonly participant: Participant;
-  readonly update: Update;
-}
-
-interface ChangedObject {
-  readonly participant: Participant;
-  /** The index of its first change. */
-  readonly first: number;
-}
+/** Above every index, and unlike Infinity a small integer, which needs no memory of its own. */
+const NO_EFFECT = 2 ** 30 - 1;
+const FIRST_ONLY = [0];
 
 /** Up to this many reads, a linear search is faster than a set. */
 const WALKED_MAX = 8;
@@ -42,15 +35,17 @@ export class Transaction {
   /** The reads by object, once there are many. */
   #byObject: Map<ObjectId, Set<ObjectKey | undefined>> | undefined;
   /** They take some 270 bytes each until the body ends. To pack them would take a third of its time. */
-  #changes: Changed[] = NO_ELEMENTS;
+  #changes: Update[] = NO_ELEMENTS;
+  /** The object of each change. */
+  #owners: Participant[] = NO_ELEMENTS;
   /** The size of all changes. */
   bytes = 0;
   /** The index of the first change that has an effect. */
-  #firstEffect = Number.POSITIVE_INFINITY;
-  /** In the order of their first changes. */
-  #objects: ChangedObject[] = NO_ELEMENTS;
+  #firstEffect = NO_EFFECT;
+  /** The index of each object's first change. */
+  #firsts: readonly number[] = NO_ELEMENTS;
   /** undefined: nothing was changed in the views. */
-  #trials: Trials | undefined;
+  trials: Trials | undefined;
   /** For each part under way, the outermost first: how many changes there were when it began. */
   #parts: number[] = NO_ELEMENTS;
   /** Something that the body reads was trimmed: this attempt cannot succeed any more. */
@@ -98,8 +93,8 @@ export class Transaction {
    */
   read(participant: Participant, key: ObjectKey | undefined): void {
     const { id: object } = participant;
-    if (this.#reads.length === 0 || !this.#isRead(object, key))
-      this.#reads = added(this.#reads, { object, key });
+    if (this.#reads.length === 0) this.#reads = [{ object, key }];
+    else if (!this.#isRead(object, key)) this.#reads.push({ object, key });
     if (key === undefined) this.#readsWhole = true;
     if (this.#changes.length > 0) this.#try(participant);
   }
@@ -110,7 +105,7 @@ export class Transaction {
    */
   change(participant: Participant, update: Update, operation: unknown): void {
     this.#add(participant, update, this.#isStale || participant.hasEffect(update, operation));
-    if (this.#trials?.has(participant)) this.#make(participant, update);
+    if (this.trials?.has(participant)) this.#make(participant, update);
   }
 
   /**
@@ -138,14 +133,9 @@ export class Transaction {
   endPart(isKept: boolean): void {
     const part = this.#parts.length;
     const first = this.#parts.pop() ?? 0;
-    if (isKept) return this.#trials?.keep(part);
+    if (isKept) return this.trials?.keep(part);
     const changed = this.#forget(first);
-    this.#trials?.undo(part, changed);
-  }
-
-  /** The view is as it was before the body. */
-  takeBack(): void {
-    this.#trials?.takeAllBack();
+    this.trials?.undo(part, changed);
   }
 
   /**
@@ -155,9 +145,8 @@ export class Transaction {
   commit(): Commit | undefined {
     if (this.#lastSteps !== undefined) for (const task of this.#lastSteps) task();
     if (this.#firstEffect >= this.#changes.length) return undefined;
-    const updates = this.#changes.map(({ update }) => update);
     const reads = this.#readsWhole ? this.#uncoveredReads() : this.#reads;
-    return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates };
+    return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates: this.#changes };
   }
 
   /** As `asked`, or by the objects that it changes. Otherwise its result tells only what it has seen. */
@@ -196,64 +185,66 @@ export class Transaction {
   }
 
   #add(participant: Participant, update: Update, hasEffect: boolean): void {
-    const bytes = this.bytes + updateBytes(update);
+    const bytes = this.bytes + 1 + update.end - update.head;
     if (bytes > this.#bytesMax) {
       const text = `a transaction may change at most ${this.#bytesMax} bytes: divide it into several`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
     const first = this.#changes.length;
-    if (first === 0 || !this.#isChanged(participant)) {
-      if (this.#objects.length === STREAMS_PER_ENTRY_MAX) {
-        const text = `a transaction may change at most ${STREAMS_PER_ENTRY_MAX} objects`;
-        throw new TangoError('ERR_TOO_MANY_STREAMS', text);
-      }
-      this.#objects = added(this.#objects, { participant, first });
+    if (first === 0) {
+      this.#firsts = FIRST_ONLY;
+      this.#changes = [update];
+      this.#owners = [participant];
+    } else {
+      if (!this.#isChanged(participant)) this.#addObject();
+      this.#changes.push(update);
+      this.#owners.push(participant);
     }
-    if (hasEffect) this.#firstEffect = Math.min(this.#firstEffect, first);
+    if (hasEffect && first < this.#firstEffect) this.#firstEffect = first;
     this.bytes = bytes;
-    this.#changes = added(this.#changes, { participant, update });
+  }
+
+  #addObject(): void {
+    if (this.#firsts.length === STREAMS_PER_ENTRY_MAX) {
+      const text = `a transaction may change at most ${STREAMS_PER_ENTRY_MAX} objects`;
+      throw new TangoError('ERR_TOO_MANY_STREAMS', text);
+    }
+    this.#firsts = [...this.#firsts, this.#changes.length];
   }
 
   /** Forgets the changes from this one on. Returns the objects that they concern. */
   #forget(first: number): Set<Participant> {
-    const changed = new Set<Participant>();
-    for (const { participant, update } of this.#changes.splice(first)) {
-      changed.add(participant);
-      this.bytes -= updateBytes(update);
-    }
-    this.#objects = this.#objects.filter((one) => one.first < first);
-    if (this.#firstEffect >= first) this.#firstEffect = Number.POSITIVE_INFINITY;
-    return changed;
+    for (const update of this.#changes.splice(first)) this.bytes -= recordBytes(update);
+    this.#firsts = this.#firsts.filter((one) => one < first);
+    if (this.#firstEffect >= first) this.#firstEffect = NO_EFFECT;
+    return new Set(this.#owners.splice(first));
   }
 
   #isChanged(participant: Participant): boolean {
-    const objects = this.#objects;
-    for (let i = 0; i < objects.length; i++)
-      if (objects[i].participant === participant) return true;
-    return false;
+    return this.#firsts.some((first) => this.#owners[first] === participant);
   }
 
   /** Makes the last change. One that fails is no part of the transaction: it would fail in every thread. */
   #make(participant: Participant, update: Update): unknown {
     try {
-      this.#trials ??= new Trials();
-      return this.#trials.make(participant, update, this.#parts.length);
+      this.trials ??= new Trials();
+      return this.trials.make(participant, update, this.#parts.length);
     } catch (error) {
       this.#forget(this.#changes.length - 1);
       // It may be half made.
-      this.#trials?.takeBack(participant);
+      this.trials?.takeBack(participant);
       throw error;
     }
   }
 
   /** Makes all changes of the object in its view, unless they are there already. */
   #try(participant: Participant): void {
-    if (!this.#isChanged(participant) || this.#trials?.has(participant)) return;
-    const trials = (this.#trials ??= new Trials());
+    if (!this.#isChanged(participant) || this.trials?.has(participant)) return;
+    const trials = (this.trials ??= new Trials());
     let part = 0;
     for (const [index, one] of this.#changes.entries()) {
       while (this.#parts[part] <= index) part++;
-      if (one.participant === participant) trials.make(participant, one.update, part);
+      if (this.#owners[index] === participant) trials.make(participant, one, part);
     }
   }
 }

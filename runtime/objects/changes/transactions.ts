@@ -401,7 +401,7 @@ export class Transactions {
       this.current = undefined;
       running.pop();
       this.isReadOnly = false;
-      transaction.takeBack();
+      transaction.trials?.takeAllBack();
       playback.isFrozen = false;
       if (lowest !== undefined) holds.release(lowest);
       if (record === undefined) holds.release(snapshot);

@@ -11,43 +11,16 @@ type Outcome = RecordOutcome | undefined;
 /** So that few of them are in more than one entry: the next one may have to wait for room. */
 const CHANGES_MAX = 128;
 
-/** How one change has ended. */
-class Told {
-  readonly #together: TurnPromises;
-  value: Outcome;
-  error: unknown;
-  hasFailed = false;
-  #isTold = false;
-  /** What the caller gets. */
-  readonly result: Promise<Outcome>;
-
-  constructor(together: TurnPromises, result: Promise<Outcome>) {
-    this.#together = together;
-    this.result = result;
-  }
-
-  done(value: Outcome): void {
-    if (this.#isTold) return;
-    this.value = value;
-    this.#isTold = true;
-    this.#together.told();
-  }
-
-  /** Does nothing if the change has ended, as for a promise. */
-  failed(error: unknown): void {
-    if (this.#isTold) return;
-    this.error = error;
-    this.hasFailed = this.#isTold = true;
-    this.#together.told();
-  }
-}
-
 export class TurnPromises {
   readonly #gate: OpenGate;
   readonly kept: KeptResults | undefined;
-  readonly #changes: Told[] = [];
+  /** How many changes there are: the index of the next one. */
+  count = 0;
   #left = 0;
   #taken = 0;
+  /** By index. Most changes have neither. */
+  #outcomes: Outcome[] | undefined;
+  #errors: Map<number, unknown> | undefined;
   /** What the disk has said of all of them. */
   #refusal: unknown;
   /** One was refused by the disk, and the others may have to wait for it. */
@@ -63,23 +36,28 @@ export class TurnPromises {
     this.kept = kept;
   }
 
-  /** Whether it takes no more: its changes have ended, or there are so many that they would wait for long. */
-  get isOver(): boolean {
-    return this.#left === 0 || this.#changes.length >= CHANGES_MAX;
+  /** False once its changes have ended, or there are so many that they would wait for long. */
+  takes(kept: KeptResults | undefined): boolean {
+    return this.#left > 0 && this.count < CHANGES_MAX && kept === this.kept;
   }
 
-  /** For the next change. */
-  add(): Told {
-    // Reactions run in this order, whatever is called before the change is made.
-    const told = new Told(this, this.#ended.then(this.#take));
-    this.#changes.push(told);
+  /** The promise of the next change. */
+  add(): Promise<Outcome> {
+    this.count++;
     this.#left++;
-    return told;
+    return this.#ended.then(this.#take);
   }
 
-  told(): void {
-    if (--this.#left > 0) return;
-    this.#isEarly = this.#changes.some(({ error }) => isRefusedByDisk(error));
+  failed(error: unknown, index = 0): void {
+    if (this.#left <= 0) return;
+    (this.#errors ??= new Map()).set(index, error);
+    this.#isEarly ||= isRefusedByDisk(error);
+    this.done(undefined);
+  }
+
+  done(outcome: Outcome, index = 0): void {
+    if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
+    if (--this.#left !== 0) return;
     if (this.kept === undefined || this.#isEarly) return this.#end();
     this.kept.when((refusal) => {
       this.#refusal = refusal;
@@ -89,8 +67,9 @@ export class TurnPromises {
 
   /** Called once for each change, in order, as reactions to a promise are. */
   readonly #take = (): Outcome | Promise<Outcome> => {
-    const { value, error, hasFailed } = this.#changes[this.#taken++];
-    if (hasFailed) return this.#gate.failed(error);
+    const index = this.#taken++;
+    const value = this.#outcomes?.[index];
+    if (this.#errors?.has(index)) return this.#gate.failed(this.#errors.get(index));
     if (this.#refusal !== undefined) return this.#gate.failed(this.#refusal);
     return this.#isEarly && this.kept ? this.kept.told(Promise.resolve(value)) : value;
   };

@@ -6,13 +6,15 @@
  * object is used again by an object with another id, so what a thread still appends to the old one belongs
  * to no object.
  */
+
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import type { ApplyContext } from '../base/player.ts';
 import { ReplicatedObject } from '../base/replicated-object.ts';
 import { Line, type Position, type StreamId } from '../records/log.ts';
 import { ON_TRIAL } from '../records/log-reference.ts';
-import { dropOf, nextIn, type ObjectId } from '../records/record.ts';
+import { nextIn, type ObjectId } from '../records/record.ts';
+import { updateWith } from '../records/record-writer.ts';
 
 export interface DirectoryEntry {
   readonly id: ObjectId;
@@ -99,7 +101,7 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     const entry = this.find(name);
     if (entry === undefined) return false;
     this.writeSync({ drop: name, trimmed }, [name]);
-    this.#binding.changeSync(dropOf(entry.id), false);
+    this.#binding.changeSync(updateWith(entry.id, [], new Uint8Array(0)), false);
     return true;
   }
 

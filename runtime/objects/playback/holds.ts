@@ -7,15 +7,13 @@ import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Position } from '../records/log.ts';
 
-/** Below every position. */
-const NOTHING = -1;
-
 export class Holds {
   readonly #table: ViewTable;
   readonly #thread: ThreadIndex;
-  /** Few, and mostly ascending. */
-  readonly #held: Position[] = [];
-  #lowest: Position = Number.POSITIVE_INFINITY;
+  /** undefined: nothing is held. */
+  #lowest: Position | undefined;
+  /** Usually there are none. */
+  readonly #others: Position[] = [];
 
   constructor(table: ViewTable, thread: ThreadIndex) {
     this.#table = table;
@@ -24,7 +22,7 @@ export class Holds {
   }
 
   get isEmpty(): boolean {
-    return this.#held.length === 0;
+    return this.#lowest === undefined;
   }
 
   /** The lowest position that any living thread needs; Infinity: none. */
@@ -35,23 +33,24 @@ export class Holds {
 
   /** Announce FIRST, then look whether a trim has passed it, then rely on it. */
   hold(position: Position): void {
-    this.#held.push(position);
-    if (position >= this.#lowest) return;
-    this.#lowest = position;
-    this.#table.hold(this.#thread, position);
+    const lowest = this.#lowest;
+    if (lowest !== undefined) {
+      this.#others.push(Math.max(position, lowest));
+      if (position >= lowest) return;
+    }
+    this.#table.hold(this.#thread, (this.#lowest = position));
   }
 
   /** Once for each hold(position). */
   release(position: Position): void {
-    const held = this.#held;
-    held[held.indexOf(position)] = held[held.length - 1];
-    held.pop();
-    if (held.length === 0) {
-      this.#lowest = Number.POSITIVE_INFINITY;
-      this.#table.hold(this.#thread, NOTHING);
-    } else if (position === this.#lowest) {
-      this.#lowest = Math.min(...held);
-      this.#table.hold(this.#thread, this.#lowest);
+    const others = this.#others;
+    if (others.length === 0) {
+      this.#lowest = undefined;
+      return this.#table.release(this.#thread);
     }
+    const isLowest = position === this.#lowest;
+    const leaving = isLowest ? Math.min(...others) : position;
+    others.splice(others.indexOf(leaving), 1);
+    if (isLowest) this.#table.hold(this.#thread, (this.#lowest = leaving));
   }
 }

@@ -332,16 +332,14 @@ export class Playback {
         const result = this.#apply(record, at, writer);
         // Most changes return one of these, and there may be thousands in a turn.
         if (result === undefined) return COMMITTED;
-        return result === true ? RETURNED_TRUE : { committed: true, results: [result] };
+        return result === true ? RETURNED_TRUE : { committed: true, result };
       }
       case RecordKind.COMMIT: {
         const { from = position, updates } = record;
-        const at = { position, index, update: 0, from };
-        const results =
-          updates.length === 1
-            ? [this.#apply(updates[0], at, writer)]
-            : updates.map((one, update) => this.#apply(one, { ...at, update }, writer));
-        return { committed: true, results };
+        for (let update = 0; update < updates.length; update++) {
+          this.#apply(updates[update], { position, index, update, from }, writer);
+        }
+        break;
       }
       case RecordKind.MARK:
         this.#listener.marked(record, writer, position);

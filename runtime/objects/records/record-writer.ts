@@ -1,14 +1,19 @@
 /**
- * Writes records in the format of record.ts, one entry at a time. There are few calls, and none of Buffer's
- * for short fields: in code that has just been loaded, each takes as long as a whole key.
+ * Writes records in the format of record.ts. An update is written once, when it is made; entries copy it.
+ * There are few calls: in code that has just been loaded, each takes as long as a whole key.
  */
 import { TWO_TO_32 } from '../../../shared-memory/words.ts';
+import { encodeFlat, FLAT_BYTES_MAX } from '../values/flat-value.ts';
 import type { ObjectKey } from '../values/object-key.ts';
+import { encoded, flatCopy } from '../values/value-codec.ts';
+import { Role } from '../values/value-encoder.ts';
+import type { EncodedBytes } from '../values/value-format.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchRecord,
   GENERATION,
   IS_LATER,
+  type ObjectId,
   type ObjectRecord,
   RECORD_VERSION,
   RecordKind,
@@ -17,21 +22,136 @@ import {
 } from './record.ts';
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
-const BYTES = 4096;
-/** More room than this is not kept for the next time. */
+const BYTES = 16 * 1024;
+/** More room than this is not kept for the next entry. */
 const KEPT_BYTES_MAX = 256 * 1024;
-/** The most that is written between two looks at the room. */
+/** The most that is written between two checks of the room. */
 const FIXED_BYTES = 64;
 /** To copy more bytes than this, the runtime's own call is faster. */
-const SHORT = 64;
-
-let bytes = Buffer.allocUnsafeSlow(BYTES);
-let fields = new DataView(bytes.buffer);
-/** Where the next byte goes. */
-let at = 0;
-/** Views of the beginning of `bytes`, by length: to create one takes as long as to write a short entry. */
-let views: Uint8Array[] = [];
+const SHORT = 96;
 const VIEW_BYTES_MAX = 512;
+
+class Output {
+  bytes = Buffer.alloc(0);
+  fields = new DataView(this.bytes.buffer);
+  /** Where the next byte goes. */
+  at = 0;
+  /** Beyond this, fewer than FIXED_BYTES are left. */
+  limit = -1;
+  /** Views of the beginning of `bytes`, by length: to create one takes as long as to write a short entry. */
+  views: Uint8Array[] = [];
+
+  /** Goes on in new memory, with the first `kept` bytes and room for `more`. */
+  renew(more: number, kept = this.at): void {
+    const before = this.bytes;
+    this.limit = Math.max(BYTES, kept + more, 2 * kept);
+    this.bytes = Buffer.allocUnsafeSlow(this.limit + FIXED_BYTES);
+    this.fields = new DataView(this.bytes.buffer);
+    this.views = [];
+    this.at = before.copy(this.bytes, 0, 0, kept);
+  }
+
+  word(value: number): void {
+    this.fields.setUint32(this.at, value, true);
+    this.at += 4;
+  }
+
+  /** A safe integer, 0 or above. */
+  long(value: number): void {
+    this.word(value);
+    this.word(value / TWO_TO_32);
+  }
+
+  object(object: ObjectId): void {
+    const isFirst = object < GENERATION;
+    this.fields.setUint32(this.at, isFirst ? object : (object % GENERATION) + IS_LATER, true);
+    this.at += 4;
+    if (!isFirst) this.word(object / GENERATION);
+  }
+
+  /** Needs room for two bytes a character. */
+  key(key: ObjectKey): void {
+    const { bytes, at } = this;
+    const { length } = key;
+    let bits = 0;
+    for (let i = 0; i < length; i++) bits |= bytes[at + 4 + i] = key.charCodeAt(i);
+    this.fields.setUint32(at, bits > 0xff ? WIDE + length : length, true);
+    this.at = at + 4 + (bits > 0xff ? bytes.write(key, at + 4, 'utf16le') : length);
+  }
+
+  copy(from: Uint8Array, start: number, end: number): void {
+    const length = end - start;
+    if (this.at + length > this.limit) this.renew(length);
+    const { fields, at } = this;
+    this.at = at + length;
+    if (length > SHORT || from !== updates.bytes) {
+      return this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
+    }
+    // Whole words: both have room behind the end.
+    const source = updates.fields;
+    for (let i = 0; i < length; i += 4) fields.setInt32(at + i, source.getInt32(start + i));
+  }
+}
+
+/** Updates follow each other here as they do in an entry, and are never overwritten. */
+const updates = new Output();
+const entry = new Output();
+
+/**
+ * `framesOf`: see encodeValue(). `isOwn`: no other code has the operation, so the view needs no copy. Throws
+ * ERR_INVALID_ARGUMENT, ERR_ENTRY_TOO_LARGE.
+ */
+export function updateOf(
+  object: ObjectId,
+  keys: readonly ObjectKey[],
+  operation: unknown,
+  framesOf: (operation: unknown) => number,
+  isOwn = false,
+): Update {
+  // A copy FIRST: the log and the view get the same, whatever the caller does with the list.
+  const copy = isOwn ? operation : flatCopy(operation);
+  const flat = Array.isArray(copy) ? written(object, keys, copy, undefined) : undefined;
+  if (flat !== undefined) return flat;
+  const value = encoded(copy ?? operation, 'the change', Role.OPERATION, framesOf(operation));
+  return written(object, keys, isOwn ? flatCopy(copy) : copy, value)!;
+}
+
+/** The update whose operation is encoded already. One without bytes drops the object. */
+export function updateWith(
+  object: ObjectId,
+  keys: readonly ObjectKey[],
+  bytes: Uint8Array,
+): Update {
+  return written(object, keys, undefined, { bytes, start: 0, end: bytes.length })!;
+}
+
+/** undefined: there is no `value`, and `operation` is not a flat list. Runs no code of the application. */
+function written(
+  object: ObjectId,
+  keys: readonly ObjectKey[],
+  operation: unknown,
+  value: EncodedBytes | undefined,
+): Update | undefined {
+  const to = updates;
+  let most = value === undefined ? FLAT_BYTES_MAX : FIXED_BYTES + value.end - value.start;
+  for (let i = 0; i < keys.length; i++) most += 4 + 2 * keys[i].length;
+  if (to.at + most > to.limit) to.renew(most, 0);
+  const { bytes, fields, at: first } = to;
+  bytes[to.at++] = RecordKind.UPDATE;
+  to.object(object);
+  fields.setUint32(to.at, keys.length, true);
+  to.at += 4;
+  for (let i = 0; i < keys.length; i++) to.key(keys[i]);
+  const start = (to.at += 4);
+  if (value !== undefined) to.copy(value.bytes, value.start, value.end);
+  const end = value === undefined ? encodeFlat(operation as unknown[], bytes, start) : to.at;
+  to.at = end < 0 ? first : end;
+  if (end < 0) return undefined;
+  fields.setUint32(start - 4, end - start, true);
+  // A small update must not keep the memory of a large one alive.
+  if (most > BYTES) to.renew(0, 0);
+  return { kind: RecordKind.UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
+}
 
 /** The payload of an entry; overwritten by the next call. `size`: its length, if that is known. */
 export function encodeBatch(
@@ -40,139 +160,68 @@ export function encodeBatch(
   records: readonly BatchRecord[],
   size = 0,
 ): Uint8Array {
-  if (bytes.length > KEPT_BYTES_MAX && 2 * size <= KEPT_BYTES_MAX) renew(BYTES);
-  at = 0;
-  if (size + FIXED_BYTES > bytes.length) grow(size);
-  bytes[0] = RECORD_VERSION;
+  const to = entry;
+  if (size > to.limit || (to.limit > KEPT_BYTES_MAX && 2 * size <= KEPT_BYTES_MAX))
+    to.renew(size, 0);
+  const { fields } = to;
+  to.bytes[0] = RECORD_VERSION;
   fields.setUint32(1, writer, true);
   fields.setUint32(5, number, true);
   fields.setUint32(9, number / TWO_TO_32, true);
   fields.setUint16(13, records.length, true);
-  at = BATCH_HEADER_BYTES;
+  to.at = BATCH_HEADER_BYTES;
   for (let i = 0; i < records.length; i++) {
     const record = records[i];
-    if (at + FIXED_BYTES > bytes.length) grow(0);
-    bytes[at++] = record.kind;
-    if (record.kind === RecordKind.UPDATE) putUpdate(record);
-    else if (record.kind === RecordKind.COMMIT) {
-      const { snapshot, reads, updates } = record;
-      fields.setUint32(at, snapshot, true);
-      fields.setUint32(at + 4, snapshot / TWO_TO_32, true);
-      fields.setUint32(at + 8, reads.length, true);
-      at += 12;
-      for (let j = 0; j < reads.length; j++) {
-        putObject(reads[j].object);
-        putKey(reads[j].key);
+    if (to.at > to.limit) to.renew(0);
+    to.bytes[to.at++] = record.kind;
+    if (record.kind === RecordKind.UPDATE) {
+      let { end } = record;
+      // Those that were made one after the other are copied together.
+      for (; i + 1 < records.length; i++) {
+        const next = records[i + 1] as Update;
+        if (next.head !== end + 1 || next.bytes !== record.bytes) break;
+        end = next.end;
       }
-      fields.setUint32(at, updates.length, true);
-      at += 4;
-      for (let j = 0; j < updates.length; j++) putUpdate(updates[j]);
+      to.copy(record.bytes, record.head, end);
+    } else if (record.kind === RecordKind.COMMIT) {
+      const { snapshot, reads, updates: all } = record;
+      to.fields.setUint32(to.at, snapshot, true);
+      to.fields.setUint32(to.at + 4, snapshot / TWO_TO_32, true);
+      to.fields.setUint32(to.at + 8, reads.length, true);
+      to.at += 12;
+      for (let j = 0; j < reads.length; j++) {
+        const { object, key } = reads[j];
+        const most = key === undefined ? 0 : 2 * key.length;
+        if (to.at + most > to.limit) to.renew(most);
+        to.object(object);
+        if (key === undefined) to.word(WHOLE_OBJECT);
+        else to.key(key);
+      }
+      to.word(all.length);
+      for (let j = 0; j < all.length; j++) to.copy(all[j].bytes, all[j].head, all[j].end);
     } else putOther(record);
   }
-  return at <= VIEW_BYTES_MAX ? (views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
+  const { bytes, at } = to;
+  return at <= VIEW_BYTES_MAX ? (to.views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
 }
 
 /** A record by itself, to be cut into parts. The bytes are the caller's own. */
 export function encodeRecord(record: BatchRecord): Uint8Array {
   const batch = encodeBatch(0, 0, [record], BATCH_HEADER_BYTES + recordBytes(record));
-  renew(BYTES);
+  entry.renew(0, 0);
   return batch.subarray(BATCH_HEADER_BYTES);
 }
 
-function renew(size: number): void {
-  bytes = Buffer.allocUnsafeSlow(size);
-  fields = new DataView(bytes.buffer);
-  views = [];
-}
-
-function grow(more: number): void {
-  const before = bytes;
-  renew(Math.max(at + more + FIXED_BYTES, 2 * at));
-  bytes.set(before.subarray(0, at));
-}
-
 function putOther(record: Exclude<BatchRecord, ObjectRecord>): void {
-  switch (record.kind) {
-    case RecordKind.PART:
-      return putBytes(record.bytes);
-    case RecordKind.LARGE:
-      grow(8 * record.parts.length);
-      putLong(record.snapshot);
-      putWord(record.bytes);
-      putWord(record.parts.length);
-      for (const position of record.parts) putLong(position);
-      return;
-    case RecordKind.MARK:
-      return putLong(record.number);
-    case RecordKind.CHECKPOINT:
-      return putBytes(record.index);
+  if (record.kind === RecordKind.MARK) return entry.long(record.number);
+  if (record.kind !== RecordKind.LARGE) {
+    const bytes = record.kind === RecordKind.PART ? record.bytes : record.index;
+    entry.word(bytes.length);
+    return entry.copy(bytes, 0, bytes.length);
   }
-}
-
-function putUpdate({ object, keys, bytes: from, start, end }: Update): void {
-  if (object < GENERATION) {
-    fields.setUint32(at, object, true);
-    at += 4;
-  } else putObject(object);
-  fields.setUint32(at, keys.length, true);
-  at += 4;
-  for (let i = 0; i < keys.length; i++) putKey(keys[i]);
-  const length = end - start;
-  if (length > SHORT) return putBytes(from.subarray(start, end));
-  if (at + length + FIXED_BYTES > bytes.length) grow(length);
-  fields.setUint32(at, length, true);
-  at += 4;
-  // Here and in putKey(): a variable of the module would be loaded and checked for each byte.
-  const to = bytes;
-  for (let i = start, next = at; i < end; i++) to[next++] = from[i];
-  at += length;
-}
-
-function putObject(object: number): void {
-  fields.setUint32(at, object < GENERATION ? object : (object % GENERATION) + IS_LATER, true);
-  at += 4;
-  if (object >= GENERATION) putWord(object / GENERATION);
-}
-
-/** undefined: the whole object. */
-function putKey(key: ObjectKey | undefined): void {
-  const length = key?.length ?? 0;
-  if (at + 2 * length + FIXED_BYTES > bytes.length) grow(2 * length);
-  let head = WHOLE_OBJECT;
-  let end = at + 4;
-  if (key !== undefined) {
-    const to = bytes;
-    let bits = 0;
-    for (let i = 0; i < length; i++) {
-      const code = key.charCodeAt(i);
-      bits |= code;
-      to[end + i] = code;
-    }
-    const isWide = bits > 0xff;
-    head = isWide ? WIDE + length : length;
-    end += isWide ? bytes.write(key, end, 'utf16le') : length;
-  }
-  fields.setUint32(at, head, true);
-  at = end;
-}
-
-/** Their length, then the bytes. */
-function putBytes(from: Uint8Array): void {
-  const { length } = from;
-  if (at + length + FIXED_BYTES > bytes.length) grow(length);
-  putWord(length);
-  bytes.set(from, at);
-  at += length;
-}
-
-function putWord(value: number): void {
-  fields.setUint32(at, value, true);
-  at += 4;
-}
-
-/** A safe integer, 0 or above. */
-function putLong(value: number): void {
-  fields.setUint32(at, value, true);
-  fields.setUint32(at + 4, value / TWO_TO_32, true);
-  at += 8;
+  entry.renew(8 * record.parts.length);
+  entry.long(record.snapshot);
+  entry.word(record.bytes);
+  entry.word(record.parts.length);
+  for (const position of record.parts) entry.long(position);
 }

@@ -55,6 +55,8 @@ export interface Update {
   readonly keys: readonly ObjectKey[];
   /** The encoded operation: [start, end) of `bytes`, which never change. */
   readonly bytes: Uint8Array;
+  /** [head, end) is all of the update, as a commit has it. */
+  readonly head: number;
   readonly start: number;
   readonly end: number;
   /** The operation itself, if it was made here and cannot be changed (value-codec.ts). */
@@ -99,14 +101,7 @@ export function streamsOf(record: ObjectRecord): StreamId[] {
   return [object < GENERATION ? object : streamOf(object)];
 }
 
-/** The update that drops an object: a change of the whole object. */
-export function dropOf(object: ObjectId): Update {
-  const kind = RecordKind.UPDATE;
-  const bytes = new Uint8Array(0);
-  return { kind, object, keys: NO_KEYS, bytes, start: 0, end: 0, operation: undefined };
-}
-
-/** Every other operation has bytes. */
+/** A drop changes the whole object. Every other operation has bytes. */
 export function isDrop({ start, end }: Update): boolean {
   return start === end;
 }
@@ -186,7 +181,7 @@ export function decodeUpdate(bytes: Uint8Array, position: Position): Update {
 export function recordBytes(record: BatchRecord): number {
   switch (record.kind) {
     case RecordKind.UPDATE:
-      return updateBytes(record);
+      return 1 + record.end - record.head;
     case RecordKind.COMMIT:
       return commitBytes(record);
     case RecordKind.PART:
@@ -203,7 +198,7 @@ export function recordBytes(record: BatchRecord): number {
 function commitBytes({ reads, updates }: Commit): number {
   let bytes = 1 + 8 + 4 + 4;
   for (const { object, key } of reads) bytes += (object < GENERATION ? 4 : 8) + keyBytes(key);
-  for (const update of updates) bytes += updateBytes(update) - 1;
+  for (const { head, end } of updates) bytes += end - head;
   return bytes;
 }
 
@@ -265,6 +260,7 @@ function readCommit(from: RecordReader): Commit {
 }
 
 function readUpdate(from: RecordReader): Update {
+  const head = from.at;
   const object = readObject(from);
   const count = from.listLength();
   const keys = (count === 0 ? NO_KEYS : count === 1 ? [from.key()] : []) as ObjectKey[];
@@ -272,7 +268,7 @@ function readUpdate(from: RecordReader): Update {
   for (let i = 0; i < count; i++) if (keys[i] === undefined) throw from.corrupt('key');
   const start = from.skipCounted();
   const { bytes, at: end } = from;
-  return { kind: RecordKind.UPDATE, object, keys, bytes, start, end, operation: undefined };
+  return { kind: RecordKind.UPDATE, object, keys, bytes, head, start, end, operation: undefined };
 }
 
 function readBytes(from: RecordReader): Uint8Array {
@@ -286,11 +282,4 @@ export function readObject(from: RecordReader): ObjectId {
   if (from.at > from.end) throw from.corrupt('length');
   const word = from.fields.getUint32(at, true);
   return word < IS_LATER ? word : from.word() * GENERATION + word - IS_LATER;
-}
-
-/** As recordBytes(). In a commit it takes one less. */
-export function updateBytes({ object, keys, start, end }: Update): number {
-  let bytes = 1 + (object < GENERATION ? 4 : 8) + 4 + 4 + end - start;
-  for (let i = 0; i < keys.length; i++) bytes += keyBytes(keys[i]);
-  return bytes;
 }

@@ -18,7 +18,7 @@ import {
   type Update,
 } from './record.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
-import { encodeBatch } from './record-writer.ts';
+import { encodeBatch, updateWith } from './record-writer.ts';
 import { APART_BYTES, signpostsInEntry } from './signposts.ts';
 
 const records = suite('records');
@@ -53,16 +53,13 @@ const anyKey = fc.string({ unit: 'binary', maxLength: 20 });
 const anyUpdate = fc
   .record(
     {
-      kind: fc.constant(RecordKind.UPDATE),
       object: fc.nat(2 ** 31 - 1),
       keys: fc.array(anyKey, { maxLength: 4 }),
       bytes: fc.uint8Array({ maxLength: 40 }),
     },
     PLAIN,
   )
-  .map(
-    (update): Update => ({ ...update, start: 0, end: update.bytes.length, operation: undefined }),
-  );
+  .map(({ object, keys, bytes }) => updateWith(object, keys, bytes));
 const anyRead = fc.record(
   { object: fc.nat(2 ** 31 - 1), key: fc.option(anyKey, { nil: undefined }) },
   PLAIN,
@@ -121,7 +118,7 @@ function encoded({ writer, number, records: all }: Omit<RecordBatch, 'bytes'>): 
 /** Bytes for themselves, wherever they lie. */
 function plain(record: BatchRecord): unknown {
   if (record.kind === RecordKind.UPDATE) {
-    const { bytes, start, end, ...rest } = record;
+    const { bytes, head: _, start, end, ...rest } = record;
     return { ...rest, bytes: Uint8Array.from(bytes.subarray(start, end)) };
   }
   if (record.kind === RecordKind.COMMIT) return { ...record, updates: record.updates.map(plain) };
@@ -151,7 +148,7 @@ const anyLongBatch = fc
     let i = 0;
     const long = (update: Update): Update => {
       const bytes = new Uint8Array(sizes.length === 0 ? 9 : sizes[i++ % sizes.length]).fill(i);
-      return { ...update, bytes, end: bytes.length };
+      return updateWith(update.object, update.keys, bytes);
     };
     return all.map((record): BatchRecord => {
       if (record.kind === RecordKind.UPDATE) return long(record);
@@ -214,6 +211,7 @@ records('of the entries that were played last, one that is long is kept', () => 
     object: 1,
     keys: ['a'],
     bytes,
+    head: 0,
     start: 0,
     end: 9,
   } as const;
@@ -267,15 +265,7 @@ for (const [title, reads, changed, isTouched] of [
     records(`a read is touched by ${title}: ${isTouched}, with ${filler} others`, () => {
       const others = Array.from({ length: filler }, (_, i) => ({ object: 9, key: `${i}` }));
       const set = new ReadSet([...reads.map((key) => ({ object: 1, key })), ...others]);
-      const update: Update = {
-        kind: RecordKind.UPDATE,
-        object: 1,
-        keys: [...changed],
-        bytes: new Uint8Array(0),
-        start: 0,
-        end: 0,
-        operation: undefined,
-      };
+      const update = updateWith(1, changed, new Uint8Array(0));
       assert.is(set.isTouchedBy(update), isTouched);
       const kind = RecordKind.COMMIT;
       assert.is(set.isTouchedBy({ kind, snapshot: 0, reads: [], updates: [update] }), isTouched);

@@ -4,7 +4,7 @@
  */
 import { textOf } from './known-texts.ts';
 import {
-  type EncodedBytes,
+  DOUBLE,
   FALSE,
   INTEGER,
   NULL,
@@ -18,41 +18,30 @@ import {
   TRUE,
 } from './value-format.ts';
 
-/** Lists are written one after the other into a chunk of this size. */
-const CHUNK_BYTES = 8192;
-const LIST_BYTES_MAX = 1 + SHORT_ARRAY_MAX * (SHORT_TEXT_MAX + 1);
+export const FLAT_BYTES_MAX = 1 + SHORT_ARRAY_MAX * (SHORT_TEXT_MAX + 1);
 
-let chunk = Buffer.alloc(0);
-/** Where the next list goes. */
-let next = 0;
-
-/** undefined: something else is in the list. */
-export function encodeFlat(values: readonly unknown[]): EncodedBytes | undefined {
+/** Writes the list from `at` on, and returns where it ends; -1: something else is in it. */
+export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number): number {
   const { length } = values;
-  // An instance of another class is refused elsewhere.
-  if (length > SHORT_ARRAY_MAX || Object.getPrototypeOf(values) !== Array.prototype)
-    return undefined;
-  if (chunk.length - next < LIST_BYTES_MAX) {
-    chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    next = 0;
-  }
-  const bytes = chunk;
-  let at = next;
+  if (length > SHORT_ARRAY_MAX) return -1;
   bytes[at++] = SHORT_ARRAY | length;
   for (let i = 0; i < length; i++) {
     const value: unknown = values[i];
     if (typeof value === 'string') {
       const characters = value.length;
-      if (characters > SHORT_TEXT_MAX) return undefined;
+      if (characters > SHORT_TEXT_MAX) return -1;
       bytes[at++] = SHORT_TEXT | characters;
       for (let j = 0; j < characters; j++) {
         const code = value.charCodeAt(j);
-        if (code > 0x7f) return undefined;
+        if (code > 0x7f) return -1;
         bytes[at++] = code;
       }
     } else if (typeof value === 'number') {
-      if (value !== (value | 0) || Object.is(value, -0)) return undefined;
-      if (value >= 0 && value <= SMALL_INTEGER_MAX) bytes[at++] = SMALL_INTEGER | value;
+      if (value !== (value | 0) || (value === 0 && 1 / value < 0)) {
+        if (Number.isNaN(value)) return -1;
+        bytes[at] = DOUBLE;
+        at = bytes.writeDoubleLE(value, at + 1);
+      } else if (value >= 0 && value <= SMALL_INTEGER_MAX) bytes[at++] = SMALL_INTEGER | value;
       else {
         const isShort = value === (value << 16) >> 16;
         bytes[at++] = isShort ? SHORT_INTEGER : INTEGER;
@@ -65,11 +54,9 @@ export function encodeFlat(values: readonly unknown[]): EncodedBytes | undefined
       }
     } else if (typeof value === 'boolean') bytes[at++] = value ? TRUE : FALSE;
     else if (value === null) bytes[at++] = NULL;
-    else return undefined;
+    else return -1;
   }
-  const start = next;
-  next = at;
-  return { bytes, start, end: at };
+  return at;
 }
 
 /** undefined: something else is there, or it is not intact. */
@@ -92,6 +79,9 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
     } else if (head === INTEGER) {
       values[i] = bytes[at] | (bytes[at + 1] << 8) | (bytes[at + 2] << 16) | (bytes[at + 3] << 24);
       at += 4;
+    } else if (head === DOUBLE && at + 8 <= end) {
+      values[i] = bytes.readDoubleLE(at);
+      at += 8;
     } else if (head === TRUE || head === FALSE) values[i] = head === TRUE;
     else if (head === NULL) values[i] = null;
     else return undefined;

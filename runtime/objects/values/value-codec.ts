@@ -70,12 +70,14 @@ const FLAT_MAX = 64;
 export function flatCopy(value: unknown): unknown {
   if (!Array.isArray(value)) return isPrimitive(value) ? value : undefined;
   if (Object.getPrototypeOf(value) !== Array.prototype || value.length > FLAT_MAX) return undefined;
-  for (let i = 0; i < value.length; i++) {
-    const one = value[i];
+  // FIRST: each getter is read once.
+  const copy = value.slice();
+  for (let i = 0; i < copy.length; i++) {
+    const one = copy[i];
     // Asked here as well: a call for each element costs more than the copy.
     if (typeof one !== 'string' && typeof one !== 'number' && !isPrimitive(one)) return undefined;
   }
-  return value.slice();
+  return copy;
 }
 
 /** undefined does not count: it may be a hole. */

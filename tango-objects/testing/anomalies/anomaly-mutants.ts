@@ -43,8 +43,8 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'what a body has tried stays in its view',
-    file: TRANSACTION,
-    edits: [before('takeBack() {', 'return;')],
+    file: 'runtime/objects/base/trials',
+    edits: [before('takeAllBack() {', 'return;')],
     seenBy: hermitage('by its own will', /views of . differ|its list is/),
   },
   {

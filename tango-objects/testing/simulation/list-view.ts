@@ -2,6 +2,7 @@
  * A view of lists by key, which are appended to: small, and it tells what the checker of strict
  * serializability understands. Its digest is chained over every append, with its place in the log.
  */
+
 import { crc32 } from 'node:zlib';
 import {
   decodeSlice,
@@ -12,7 +13,8 @@ import {
   restoreState,
 } from '../../../runtime/objects/base/object-state.ts';
 import type { ApplyContext, Player } from '../../../runtime/objects/base/player.ts';
-import { type ObjectId, RecordKind, type Update } from '../../../runtime/objects/records/record.ts';
+import type { ObjectId, Update } from '../../../runtime/objects/records/record.ts';
+import { updateWith } from '../../../runtime/objects/records/record-writer.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
 import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
 
@@ -113,6 +115,5 @@ export class ListView implements Player {
 export function appendTo(object: ObjectId, appended: readonly Appended[], padding: number): Update {
   const bytes = encodeValue([appended, 'x'.repeat(padding)], 'a change of lists');
   const keys = appended.map(([key]) => encodeKey(key));
-  const kind = RecordKind.UPDATE;
-  return { kind, object, keys, bytes, start: 0, end: bytes.length, operation: undefined };
+  return updateWith(object, keys, bytes);
 }

@@ -102,7 +102,7 @@ export class ObjectHost {
       playback: this.playback,
       room: this.checkpointer.room,
       // Each step is an event of its own.
-      straight: { isFree: () => false, append: () => undefined },
+      straight: { isQuiet: false, isFree: () => false, append: () => undefined },
       compaction: this.compaction,
       growthOf: (records) => growthOf(records, () => undefined),
       session: new OwnSession(client.memory.views, thread, client.incarnation),
