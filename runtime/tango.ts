@@ -1,4 +1,5 @@
 /** One thread's access to a log. */
+
 import type { ActorThreadStats } from '../actors/actor-thread.ts';
 import { TangoError } from '../actors/tango-error.ts';
 import type { ThreadCounter } from '../actors/thread-counters.ts';
@@ -19,7 +20,9 @@ import type {
 } from './objects/changes/transact-options.ts';
 import { statesMax } from './objects/checkpoints/states-warning.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
+import { readChanges } from './objects/history/change-feed.ts';
 import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
+import { Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
 import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
@@ -186,7 +189,7 @@ export class Tango implements AsyncDisposable {
    * far), ERR_UNWRITTEN, ERR_INVALID_ARGUMENT, ERR_CLOSED. Does not block.
    */
   at(position: number): Promise<ObjectsAt> {
-    return this.#views.past.at(position);
+    return Snapshot.at(this.#views, position);
   }
 
   /**
@@ -198,7 +201,7 @@ export class Tango implements AsyncDisposable {
    * harm; ERR_ABORTED, ERR_TIMEOUT, and ERR_CLOSED before it has reached `to`; wrong options throw at once.
    */
   changes(options: ChangesOptions = {}): AsyncIterable<Change> {
-    return this.#views.past.changes(options);
+    return readChanges(this.#views, options);
   }
 
   /**
@@ -294,7 +297,7 @@ export class Tango implements AsyncDisposable {
 
   /** @internal For what looks at objects without opening them. */
   protected get world(): PastWorld {
-    return this.#views.past.world;
+    return this.#views;
   }
 
   /** What a copy of the log needs of this thread. */

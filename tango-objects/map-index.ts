@@ -82,7 +82,8 @@ export class MapIndex<K> {
     const old = this.#placesOf(before);
     const places = this.#placesOf(filed);
     // Most changes leave most values of an index as they are.
-    for (let i = 0; i < old.length; i++) if (old[i] !== places[i]) this.#remove(id, before!, old[i]);
+    for (let i = 0; i < old.length; i++)
+      if (old[i] !== places[i]) this.#remove(id, before!, old[i]);
     for (let i = 0; i < places.length; i++) this.#add(id, filed!, places[i]);
   }
 

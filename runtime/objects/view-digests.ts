@@ -5,8 +5,8 @@ import type { ObjectPlayer } from './base/object-binding.ts';
 import { EncodedState, type FrozenBytes, NO_DIGEST } from './base/object-state.ts';
 import type { Player } from './base/player.ts';
 import type { StandingViews } from './base/standing-views.ts';
-import type { ViewsLink } from './changes/views-link.ts';
 import type { Playback } from './playback/playback.ts';
+import type { ViewsLink } from './playback/thread-context.ts';
 import { type Position, type Procedure, Turns } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 

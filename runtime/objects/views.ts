@@ -11,18 +11,17 @@ import { PlainChanges } from './changes/plain-changes.ts';
 import { Straight } from './changes/straight.ts';
 import { Timekeeper } from './changes/timekeeper.ts';
 import { Transactions } from './changes/transactions.ts';
-import type { ViewsLink } from './changes/views-link.ts';
 import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
 import { growthOf, type Trialled } from './checkpoints/growth.ts';
-import { Past } from './history/history.ts';
 import { Directory } from './hosting/directory.ts';
 import { allObjects, HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Precedence } from './playback/precedence.ts';
 import { running } from './playback/running.ts';
+import type { ViewsLink } from './playback/thread-context.ts';
 import { untilFound } from './playback/until-found.ts';
 import { isTrimmedError } from './records/entry-loader.ts';
 import {
@@ -36,6 +35,7 @@ import {
   unwritten,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
+import type { ObjectRecord } from './records/record.ts';
 import { isOfCheckpoint, type ObjectId, type Update } from './records/record.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { encodeKey } from './values/object-key.ts';
@@ -51,21 +51,24 @@ export interface ViewsOptions {
 }
 
 export class Views {
-  readonly past: Past;
+  readonly client: LogClient;
+  readonly precedence: Precedence;
+  readonly session: Sessions['own'];
+  readonly room: Checkpointer['room'];
   readonly line: CallLine;
-  readonly #link: ViewsLink;
-  readonly #gate: OpenGate;
-  readonly #playback: Playback;
-  readonly #outbox: Outbox;
-  readonly #sessions: Sessions;
+  readonly link: ViewsLink;
+  readonly gate: OpenGate;
+  readonly playback: Playback;
+  readonly outbox: Outbox;
+  readonly sessions: Sessions;
   readonly holds: Holds;
-  readonly #directory: Directory;
+  readonly directory: Directory;
   readonly transactions: Transactions;
   readonly #time: Timekeeper;
   readonly #plain: PlainChanges;
-  readonly #straight: Straight;
+  readonly straight: Straight;
   readonly #checkpointer: Checkpointer;
-  readonly #requests: CheckpointRequests;
+  readonly requests: CheckpointRequests;
   readonly compaction: Compaction;
   readonly #digests: ViewDigests;
   readonly hosted: HostedObjects;
@@ -74,86 +77,49 @@ export class Views {
 
   constructor({ link, gate, compactAt, types }: ViewsOptions) {
     const { client } = link;
-    this.#link = link;
-    this.#gate = gate;
+    this.client = client;
+    this.link = link;
+    this.gate = gate;
     this.holds = new Holds(client.memory.views, link.thread);
-    this.#sessions = new Sessions(client, link.thread, () => this.#sync());
-    this.#playback = new Playback(client, this.#listener(link));
-    this.#references = new ReferenceReader(this.#playback.loader);
-    this.#digests = new ViewDigests(link, this.#playback, (object) => this.hosted.get(object));
-    this.#requests = new CheckpointRequests(client, this.#playback.loader, compactAt > 0);
-    const precedence = new Precedence(client, this.#playback);
-    const hosting = {
-      client,
-      gate,
-      playback: this.#playback,
-      directory: () => this.#directory,
-      run: <T>(procedure: Procedure<T>) => this.#run(procedure),
-      sync: () => this.sync(),
-      precedence,
-      requests: this.#requests,
-      discarded: (object: unknown) => this.#sessions.unwatch(object),
-      checkObjects: (objects: number) => this.compaction.checkObjects(objects),
-      bind: (entry: ObjectEntry, host: (player: ObjectPlayer) => void) =>
-        this.#bindingOf(entry, host),
-    };
-    this.hosted = new HostedObjects(hosting, types);
-    const updateAt = (place: LogReference) => this.#tryUpdateAt(place);
-    this.past = new Past({ ...hosting, hosted: this.hosted, holds: this.holds, updateAt });
+    this.sessions = new Sessions(client, link.thread, this.follow);
+    this.session = this.sessions.own;
+    this.playback = new Playback(client, this.#listener(link));
+    this.#references = new ReferenceReader(this.playback.loader);
+    this.#digests = new ViewDigests(link, this.playback, (object) => this.hosted.get(object));
+    this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
+    this.precedence = new Precedence(client, this.playback);
+    this.hosted = new HostedObjects(this, types);
     this.#checkpointer = new Checkpointer({
       client,
-      playback: this.#playback,
-      objects: () => allObjects(this.#directory),
+      playback: this.playback,
+      objects: () => allObjects(this.directory),
       hosted: (object) => this.hosted.healthy(object),
       detached: (object) => this.hosted.detached(object),
       recorded: (object) => this.hosted.recorded(object),
-      mayRefer: (object) => this.#directory.objectOf(object)?.refers === true,
+      mayRefer: (object) => this.directory.objectOf(object)?.refers === true,
       lowestHold: () => this.holds.lowestOfAll(client.memory.threads),
       trims: compactAt > 0,
       thread: link.thread,
     });
-    this.compaction = new Compaction(client, this.#checkpointer, this.#requests, compactAt);
-    this.#straight = this.#newStraight(client, precedence);
-    link.rested = () => this.#straight.lookAgain();
-    this.#outbox = this.#newOutbox(client, precedence);
-    this.line = new CallLine(link, this.#outbox);
-    this.#plain = new PlainChanges({
-      link,
-      gate,
-      line: this.line,
-      outbox: this.#outbox,
-      playback: this.#playback,
-      learnDrops: () => this.#learnDrops(),
-      called: (isBlocking) => (isBlocking ? this.#compactSync() : this.#compactSoon()),
-    });
-    this.transactions = new Transactions({
-      client,
-      gate,
-      line: this.line,
-      outbox: this.#outbox,
-      playback: this.#playback,
-      holds: this.holds,
-      precedence,
-      link,
-      nameOf: (object) => this.#directory.objectOf(object)?.name ?? '',
-      called: (isBlocking) => {
-        if (isBlocking) return this.#compactSync();
-        this.#plain.mayBePending = true;
-        this.#compactSoon();
-      },
-    });
-    const plays = { play: () => this.#play(), sync: () => this.#sync() };
-    this.#time = new Timekeeper({ ...hosting, ...plays, hosted: this.hosted }, this.transactions);
+    this.compaction = new Compaction(client, this.#checkpointer, this.requests, compactAt);
+    this.room = this.#checkpointer.room;
+    this.straight = new Straight(this);
+    link.rested = () => this.straight.lookAgain();
+    this.outbox = new Outbox(this);
+    this.line = new CallLine(link, this.outbox);
+    this.#plain = new PlainChanges(this);
+    this.transactions = new Transactions(this);
+    this.#time = new Timekeeper(this, this.transactions);
     const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
-    this.#directory = new Directory(
-      this.#bindingOf(entry, (player) => this.#playback.host(DIRECTORY_ID, player)),
+    this.directory = new Directory(
+      this.bind(entry, (player) => this.playback.host(DIRECTORY_ID, player)),
       (object, name) => this.#dropped(object, name),
     );
   }
 
   /** The position of every view of this thread: every entry below it is played, none from it on. */
   get position(): Position {
-    return this.#playback.position;
+    return this.playback.position;
   }
 
   get isOpening(): boolean {
@@ -171,43 +137,43 @@ export class Views {
   }
 
   /** Brings every view up to date with all calls that had returned before. Resolves to its position. */
-  sync(): Promise<Position> {
-    const { gateway } = this.#link.client;
-    if (gateway === undefined) return this.#link.inTurns(this.#sync());
-    return this.#run(gateway.sync()).then(() => this.#sync());
-  }
+  readonly sync = (): Promise<Position> => {
+    const { gateway } = this.client;
+    if (gateway === undefined) return this.link.inTurns(this.follow());
+    return this.run(gateway.sync()).then(this.follow);
+  };
 
-  async #sync(): Promise<Position> {
-    this.#gate.check();
-    const tail = this.#link.client.tail();
-    if (!this.#playback.tryPlayTo(tail)) await this.#run(this.#playback.catchUp());
-    return this.#playback.position;
-  }
+  readonly follow = async (): Promise<Position> => {
+    this.gate.check();
+    const tail = this.client.tail();
+    if (!this.playback.tryPlayTo(tail)) await this.run(this.playback.catchUp());
+    return this.playback.position;
+  };
 
   /** Call now and then: others may wait for a checkpoint, or this thread may have time for one. */
   tend(): void {
-    this.#requests.lookForRest();
+    this.requests.lookForRest();
     this.#time.tend();
-    this.#compactSoon();
+    this.compactSoon();
   }
 
   /** See Tango.until. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     const found = this.#until(read, signal);
-    return this.#link.kept?.told(found) ?? found;
+    return this.link.kept?.told(found) ?? found;
   }
 
   #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     if (this.transactions.isInBody) throw inBody('until() is called');
-    const { client } = this.#link;
+    const { client } = this;
     const hasCome = (): boolean => !client.isTail(this.position);
-    const next = (): Promise<void> => client.arrivals.next(hasCome, signal, this.#playback.news);
-    return untilFound(read, signal, { sync: () => this.#sync(), next });
+    const next = (): Promise<void> => client.arrivals.next(hasCome, signal, this.playback.news);
+    return untilFound(read, signal, { sync: this.follow, next });
   }
 
   /** BEFORE the gate closes: sends what this thread has changed, and gives up what it held. */
   close(): void {
-    this.#sessions.close();
+    this.sessions.close();
     this.flush();
   }
 
@@ -219,37 +185,37 @@ export class Views {
   /** See Tango.drop. */
   drop(name: string): Promise<boolean> {
     if (this.transactions.isInBody) throw inBody('an object is dropped');
-    const { memory } = this.#link.client;
+    const { memory } = this.client;
     return this.transactions.transact(() =>
-      this.#directory.drop(checkName(name), memory.sequencer.trimMark()),
+      this.directory.drop(checkName(name), memory.sequencer.trimMark()),
     );
   }
 
   /** See Tango.checkpoint. */
   async checkpoint(): Promise<Position> {
-    this.#gate.check();
-    return this.#run(this.#checkpointer.checkpoint());
+    this.gate.check();
+    return this.run(this.#checkpointer.checkpoint());
   }
 
   /** See Tango.forget. */
   async forget(position: Position): Promise<void> {
-    this.#gate.check();
+    this.gate.check();
     checkPosition(position);
-    if (position > this.#link.client.tail()) throw unwritten(position);
-    await this.#run(this.#checkpointer.forget(position));
+    if (position > this.client.tail()) throw unwritten(position);
+    await this.run(this.#checkpointer.forget(position));
   }
 
   #listener({ client }: ViewsLink): PlaybackListener {
     return {
       played: (batch, outcomes) => {
-        if (batch.writer === client.incarnation) this.#outbox.played(batch, outcomes);
+        if (batch.writer === client.incarnation) this.outbox.played(batch, outcomes);
       },
       marked: (mark, writer, position) => {
         this.#checkpointer.marked(mark, writer, position);
         // States that were asked for are given although nothing else may be called here.
         if (this.compaction.isBusy) {
-          this.#straight.lookAgain();
-          this.#link.kick();
+          this.straight.lookAgain();
+          this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
         this.compaction.marked();
@@ -269,63 +235,35 @@ export class Views {
 
   /** While an object is opened, the others give way to this thread instead. */
   *#awaitCheckpoint(position: Position): Procedure<void> {
-    if (!this.isOpening) yield* this.#requests.wait(position);
+    if (!this.isOpening) yield* this.requests.wait(position);
   }
 
-  #newOutbox(client: LogClient, precedence: Precedence): Outbox {
-    return new Outbox({
-      client,
-      holds: this.holds,
-      precedence,
-      session: this.#sessions.own,
-      playback: this.#playback,
-      room: this.#checkpointer.room,
-      straight: this.#straight,
-      compaction: this.compaction,
-      growthOf: (records) =>
-        this.#playback.onTrial(() => growthOf(records, (object) => this.#trialled(object))),
-    });
-  }
+  readonly growthOf = (records: readonly ObjectRecord[]): number =>
+    this.playback.onTrial(() => growthOf(records, (object) => this.#trialled(object)));
 
-  #newStraight(client: LogClient, precedence: Precedence): Straight {
-    const { views } = client.memory;
-    return new Straight({
-      client,
-      playback: this.#playback,
-      session: this.#sessions.own,
-      precedence,
-      holds: this.holds,
-      compaction: this.compaction,
-      looking: () => {
-        this.#link.publishCounters();
-        this.#link.restLater();
-        this.#compactSoon();
-      },
-      isUpToDate: () => this.#gate.isOpen && views.drops() === this.#directory.drops,
-    });
-  }
+  readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
 
   async #opened<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     const object = await this.hosted.open(type, name, options);
     const { keeper } = type;
     const holder = keeper && (await this.hosted.open(keeper, keeperName(keeper), undefined));
-    await this.#sessions.endDead(holder ?? object);
+    await this.sessions.endDead(holder ?? object);
     return object;
   }
 
-  #bindingOf(
+  readonly bind = (
     { id, name, options }: ObjectEntry,
     host: (player: ObjectPlayer) => void,
-  ): ObjectBinding {
+  ): ObjectBinding => {
     /** From bind() on, which an object calls when it is made. */
     let participant = undefined as unknown as Participant;
-    let kept = this.#link.keptFor(durabilityIn(options));
+    let kept = this.link.keptFor(durabilityIn(options));
     const told = <T>(result: Promise<T>): Promise<T> => kept?.told(result) ?? result;
     return {
       id,
       name,
       options,
-      sessions: this.#sessions,
+      sessions: this.sessions,
       time: this.#time,
       bind: (player, one) => {
         participant = one;
@@ -339,7 +277,7 @@ export class Views {
         current.read(participant, key === undefined ? undefined : encodeKey(key));
       },
       isInBody: () => running.length > 0 && this.transactions.isInBody,
-      learnDrops: () => this.#learnDrops(),
+      learnDrops: this.learnDrops,
       change: (update, asksResult, term, operation) =>
         this.#plain.change({ participant, update, asksResult, term, operation, kept }),
       changeSync: (update, asksResult, term, operation) => {
@@ -350,80 +288,81 @@ export class Views {
       transact: (body) => this.transactions.transact(body),
       transactSync: (body) => this.transactions.transactSync(body),
       until: (read, signal) => told(this.#until(read, signal)),
-      told: this.#link.client.memory.sizes.isKept ? told : undefined,
+      told: this.client.memory.sizes.isKept ? told : undefined,
       withDurability: (durability, calls) => {
         const before = kept;
-        if (durability !== undefined) kept = this.#link.keptFor(durability);
+        if (durability !== undefined) kept = this.link.keptFor(durability);
         try {
           return calls();
         } finally {
           kept = before;
         }
       },
-      writer: this.#link.client.incarnation,
+      writer: this.client.incarnation,
       updateAt: (at) => this.#updateAt(at),
-      turn: () => this.#run(pause(0)),
+      turn: () => this.run(pause(0)),
     };
-  }
+  };
 
   /** If an update that a body needs was trimmed, the body starts over: its view cannot catch up. */
   #updateAt(at: LogReference): Update | undefined {
-    const update = this.#tryUpdateAt(at);
+    const update = this.updateAt(at);
     if (update === undefined) this.transactions.current?.lose();
     return update;
   }
 
-  #tryUpdateAt(at: LogReference): Update | undefined {
-    this.#gate.check();
+  readonly updateAt = (at: LogReference): Update | undefined => {
+    this.gate.check();
     try {
       return this.#references.tryRead(at) ?? this.#runSync(this.#references.read(at));
     } catch (error) {
       if (isTrimmedError(error)) return undefined;
       throw error;
     }
-  }
+  };
 
   #dropped(object: ObjectId, name: string): void {
-    this.#link.client.memory.views.raiseDrops(this.#directory.drops);
+    this.client.memory.views.raiseDrops(this.directory.drops);
     this.hosted.dropped(object, name);
     this.#participants.delete(object);
   }
 
-  #learnDrops(): void {
-    if (this.#link.client.memory.views.drops() !== this.#directory.drops) this.#play();
-  }
+  readonly learnDrops = (): void => {
+    if (this.client.memory.views.drops() !== this.directory.drops) this.play();
+  };
 
   /** If there is nothing new in the log, this takes three looks at shared memory. */
   #catchUp(): void {
     // apply() sees the view as it is.
-    if (this.#playback.isApplying) return;
-    this.#gate.checkInTime();
+    if (this.playback.isApplying) return;
+    this.gate.checkInTime();
     // Own changes are read, awaited or not; but no read waits for a cluster: all else would wait, too.
-    const { client } = this.#link;
+    const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && client.gateway === undefined && !client.isMoving) this.#plain.settle();
-    if (!client.isTail(this.#playback.position)) this.#play();
+    if (!client.isTail(this.playback.position)) this.play();
   }
 
-  #play(): void {
-    const tail = this.#link.client.tail();
-    if (tail <= this.#playback.position || this.#playback.tryPlayTo(tail)) return;
-    this.#runSync(this.#playback.catchUp());
-  }
+  readonly play = (): void => {
+    const tail = this.client.tail();
+    if (tail <= this.playback.position || this.playback.tryPlayTo(tail)) return;
+    this.#runSync(this.playback.catchUp());
+  };
 
   /** Goes on at the thread's next rest: there may be no further call, and others wait for the checkpoint. */
-  #compactSoon(): void {
-    if (!this.compaction.isDue() || !this.#gate.isOpen) return;
-    this.#straight.lookAgain();
+  compactSoon(): void {
+    if (!this.compaction.isDue() || !this.gate.isOpen) return;
+    this.straight.lookAgain();
     // If it fails, it is tried again when the log is fuller; once the log is full, the error says why.
-    this.#link.run(this.compaction.run()).catch(() => {});
+    this.link.run(this.compaction.run()).catch(() => {});
   }
 
   /** A thread that only makes blocking calls has no other opportunity: each of them goes on with it. */
-  #compactSync(): void {
-    this.#compactSoon();
-    if (this.compaction.isBusy) this.#link.work();
-  }
+  readonly called = (isBlocking: boolean): void => {
+    this.#plain.mayBePending ||= this.line.isPending;
+    this.compactSoon();
+    if (isBlocking && this.compaction.isBusy) this.link.work();
+  };
 
   /** undefined while a body runs, since the views then contain its own changes. */
   #trialled(object: ObjectId): Trialled | undefined {
@@ -433,11 +372,10 @@ export class Views {
     return this.transactions.current === undefined ? { player, participant } : undefined;
   }
 
-  #run<T>(procedure: Procedure<T>): Promise<T> {
-    return this.#gate.run(this.#link.run(procedure));
-  }
+  readonly run = <T>(procedure: Procedure<T>): Promise<T> =>
+    this.gate.run(this.link.run(procedure));
 
   #runSync<T>(procedure: Procedure<T>): T {
-    return this.#gate.runSync(() => this.#link.runSync(procedure));
+    return this.gate.runSync(() => this.link.runSync(procedure));
   }
 }

@@ -190,7 +190,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the last position of a thread is what it holds, not the lowest one',
     file: 'runtime/objects/playback/holds',
-    edits: [['if (position >= this.#lowest)', 'if (false)']],
+    edits: [['if (position >= lowest)', 'if (false)']],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {

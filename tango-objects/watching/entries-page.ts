@@ -51,7 +51,7 @@ async function mapOf(world: PastWorld, name: string): Promise<AnyMap> {
   const isWanted = (one: ListedObject): boolean =>
     one.name === name && MAP_CLASSES.includes(one.type) && openView(world, one.id) === undefined;
   await copies.follow((all) => all.filter(isWanted));
-  const entry = world.directory().entries.get(name);
+  const entry = world.directory.entries.get(name);
   const view = entry && (openView(world, entry.id) ?? copies.view(entry.id)?.object);
   if (view instanceof ReplicatedMap) return view;
   throw invalid('map', name, 'the name of a map');

@@ -4,19 +4,12 @@
  * outcome is known, however often it runs. On the direct link most calls have ended by the time they
  * return, and the line is empty. A blocking call first takes the calls before it to their end.
  */
+
 import type { CallSteps } from '../playback/call-steps.ts';
-import { type Completion, type LogClient, pause, Settled, Turns } from '../records/log.ts';
+import type { ViewsLink } from '../playback/thread-context.ts';
+import { type Completion, pause, Settled, Turns } from '../records/log.ts';
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
-
-/** What the line needs of its thread's link. */
-export interface LineLink {
-  readonly client: LogClient;
-  /** Blocks until `done()`. */
-  drive(done: () => boolean): void;
-  kick(): void;
-  atTurnEnd(task: () => void): void;
-}
 
 /** A change by itself, or a call in steps. */
 interface Item {
@@ -27,7 +20,7 @@ interface Item {
 }
 
 export class CallLine {
-  readonly #link: LineLink;
+  readonly #link: ViewsLink;
   readonly #outbox: Outbox;
   /** undefined: the line is empty. */
   first: Item | undefined;
@@ -39,7 +32,7 @@ export class CallLine {
   /** Why the thread has left the log, after which nothing is begun; undefined: it has not left. */
   #leftBecause: unknown;
 
-  constructor(link: LineLink, outbox: Outbox) {
+  constructor(link: ViewsLink, outbox: Outbox) {
     this.#link = link;
     this.#outbox = outbox;
   }

@@ -6,6 +6,7 @@
  *   waiting ──▶ the straight way, if it is free
  *          └──▶ make way ──▶ room? ──▶ parts of what is too long ──▶ append ──▶ outcomes
  */
+
 import { TangoError } from '../../../actors/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { COMMITTED, type RecordOutcome } from '../base/playback-listener.ts';
@@ -14,9 +15,7 @@ import type { Admission } from '../checkpoints/demand.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import type { Room } from '../checkpoints/room.ts';
 import { type CallSteps, ran } from '../playback/call-steps.ts';
-import type { Holds } from '../playback/holds.ts';
-import type { Playback } from '../playback/playback.ts';
-import type { Precedence } from '../playback/precedence.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
 import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
 import { ChangeSizes } from '../records/change-sizes.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
@@ -34,13 +33,9 @@ import type { OwnSession } from '../sessions/own-session.ts';
 import { type Change, type ChangeCompletion, ChangeQueue, type Parcel } from './change-queue.ts';
 import type { Straight } from './straight.ts';
 
-export interface OutboxWorld {
-  readonly client: LogClient;
-  readonly holds: Holds;
-  /** The playback of this thread. It reports every entry that it has played to played(). */
-  readonly playback: Playback;
+export interface OutboxWorld
+  extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'precedence'> {
   readonly compaction: Pick<Compaction, 'isTight' | 'admit' | 'release' | 'makeRoom'>;
-  readonly precedence: Precedence;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
   readonly room: Room;
   readonly straight: Pick<Straight, 'isFree' | 'isQuiet' | 'append'>;
@@ -258,13 +253,7 @@ export class Outbox {
       if (admitted.admission !== undefined) compaction.release();
     }
     const { position } = sent;
-    let played: readonly RecordOutcome[] | undefined;
-    try {
-      // If everything before it is played, it need not be read back.
-      if (playback.tryPlayTo(position)) played = playback.tryPlayOwn(sent, position);
-    } catch {
-      // The entry is in the log all the same. A later pass gets that error again.
-    }
+    const played = playback.tryPlayOwn(sent, position);
     const outcomes = this.#outcomes.get(number) ?? played;
     if (outcomes === undefined && asksOutcome) {
       return this.#run(this.#learn(changes, number, position, held));
@@ -427,7 +416,10 @@ export class Outbox {
   ): CallSteps<void> {
     const { client, holds, playback } = this.#world;
     this.#outcomes.set(number, undefined);
-    for (const one of changes) if (!one.asksOutcome) one.completion.done(undefined, one.index);
+    this.#tell(
+      changes.filter((one) => !one.asksOutcome),
+      undefined,
+    );
     let failure: unknown = passed(position);
     try {
       yield* ran(client, playback.playTo(position + 1));

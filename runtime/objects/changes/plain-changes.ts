@@ -3,25 +3,23 @@
  * seems to have no effect takes its place in the line of calls instead: when its turn comes it is looked at
  * again, and appended only if it has an effect by then.
  */
+
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { Participant } from '../base/trials.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
-import type { Playback } from '../playback/playback.ts';
-import { type KeptResults, type OpenGate, Settled, type StreamId } from '../records/log.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
+import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
 import { streamOf, type Update } from '../records/record.ts';
 import type { CallLine } from './call-line.ts';
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 import { TurnPromises } from './turn-promises.ts';
-import type { ViewsLink } from './views-link.ts';
 
-export interface PlainWorld {
-  readonly link: ViewsLink;
-  readonly gate: OpenGate;
+export interface ChangeContext extends ThreadContext {
   readonly line: CallLine;
   readonly outbox: Outbox;
-  readonly playback: Playback;
+  nameOf(object: number): string;
   /** Plays on if another thread has dropped an object. */
   learnDrops(): void;
   /** Called after changes: the log may need a checkpoint. */
@@ -49,12 +47,12 @@ type Outcome = RecordOutcome | undefined;
 export class PlainChanges {
   /** Something was called since a read last found all calls in effect: one load for most reads. */
   mayBePending = false;
-  readonly #world: PlainWorld;
+  readonly #world: ChangeContext;
   #sendsSoon = false;
   /** Of the changes that flush() will send. */
   #promises: TurnPromises | undefined;
 
-  constructor(world: PlainWorld) {
+  constructor(world: ChangeContext) {
     this.#world = world;
   }
 

@@ -6,14 +6,13 @@
  * Whatever could stand against that raises a notice (ThreadTable.notice), or closes the way in this thread.
  * So an undisturbed thread asks one question for all of it. What is declined waits in the outbox.
  */
+
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
-import type { Holds } from '../playback/holds.ts';
-import type { Playback } from '../playback/playback.ts';
-import type { Precedence } from '../playback/precedence.ts';
-import type { LogClient, Position } from '../records/log.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
+import type { Position } from '../records/log.ts';
 import type { ObjectId, ObjectRecord } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 
@@ -21,18 +20,11 @@ import { encodeBatch } from '../records/record-writer.ts';
 const BYTES_MAX = 64 * 1024;
 const CLOSED = Number.NaN;
 
-export interface StraightWorld {
-  readonly client: LogClient;
-  readonly playback: Playback;
-  /** Of this thread. */
+export interface StraightWorld extends ThreadContext {
   readonly session: { readonly term: number; isOver(term: number): boolean };
-  readonly precedence: Precedence;
-  readonly holds: Holds;
+  readonly directory: { readonly drops: number };
   readonly compaction: Compaction;
-  /** Called before each look: a checkpoint may be due, and the thread may make no other calls. */
-  readonly looking: () => void;
-  /** Whether the log is open, and this thread knows of all objects that were dropped. */
-  readonly isUpToDate: () => boolean;
+  compactSoon(): void;
 }
 
 /** An entry that is in the log. */
@@ -113,25 +105,23 @@ export class Straight {
       return undefined;
     }
     precedence.streams = streams;
-    let outcomes: readonly RecordOutcome[] | undefined;
-    try {
-      const isNext = playback.position === position || playback.tryPlayTo(position);
-      if (isNext) outcomes = playback.tryPlayOwn({ writer, number, records, bytes }, position);
-    } catch {
-      // The entry is in the log all the same. A later pass gets that error again.
-    }
+    const outcomes = playback.tryPlayOwn({ writer, number, records, bytes }, position);
     if (!isHeld && outcomes !== undefined) holds.release(from);
     return { position, outcomes };
   }
 
   #look(): boolean {
-    const { client, session, precedence, compaction, looking, isUpToDate } = this.#world;
+    const { client, link, gate, directory, session, precedence, compaction } = this.#world;
     // BEFORE everything else: what comes later raises another notice.
     const seen = client.memory.threads.notices();
     this.lookAgain();
-    looking();
+    // The thread may make no other calls.
+    link.publishCounters();
+    link.restLater();
+    this.#world.compactSoon();
     const isFree =
-      isUpToDate() &&
+      gate.isOpen &&
+      client.memory.views.drops() === directory.drops &&
       !session.isOver(session.term) &&
       !precedence.isOthers &&
       !compaction.isTight &&

@@ -2,10 +2,10 @@
  * The time as the objects of a thread see it, and one timer for all their deadlines. The timer looks at the
  * clock instead of sleeping until the next deadline: the clock may jump, and other threads set earlier ones.
  */
+
 import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
 import type { ObjectTime, RunningBody, Swept } from '../base/object-time.ts';
-import type { Playback } from '../playback/playback.ts';
-import type { LogClient, OpenGate } from '../records/log.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Transactions } from './transactions.ts';
 
@@ -16,17 +16,11 @@ const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
 const FAILURE_PAUSE_MS = 1000;
 
-export interface TimeWorld {
-  readonly client: LogClient;
-  readonly gate: OpenGate;
-  readonly playback: Playback;
+export interface TimeWorld extends ThreadContext {
   readonly hosted: {
     readonly isOpening: boolean;
     get(id: ObjectId): { readonly object: unknown } | undefined;
   };
-  /** Both play to the tail: the first one blocks. */
-  play(): void;
-  sync(): Promise<unknown>;
 }
 
 export class Timekeeper implements ObjectTime {
@@ -97,8 +91,8 @@ export class Timekeeper implements ObjectTime {
 
   /** Resolves to the pause before the next look. */
   async #look(): Promise<number> {
-    const { hosted, sync } = this.#world;
-    await sync();
+    const { hosted, follow } = this.#world;
+    await follow();
     let endMs: number | undefined;
     for (const [swept, fromMs] of this.#watched) {
       // A view that is being opened is not yet at the position of the others.

@@ -8,9 +8,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
-import type { Holds } from '../playback/holds.ts';
-import type { Playback } from '../playback/playback.ts';
-import { ANY_STREAM, type Precedence } from '../playback/precedence.ts';
+import { ANY_STREAM } from '../playback/precedence.ts';
 import { running } from '../playback/running.ts';
 import {
   abortedError,
@@ -18,19 +16,15 @@ import {
   type Durability,
   invalid,
   type KeptResults,
-  type LogClient,
-  type OpenGate,
   publish,
   Settled,
   type StreamId,
 } from '../records/log.ts';
 import { lowestReference } from '../records/log-reference.ts';
-import { type Commit, type ObjectId, streamOf } from '../records/record.ts';
+import { type Commit, streamOf } from '../records/record.ts';
 import { ANY_TERM } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
-import type { CallLine } from './call-line.ts';
-import type { Outbox } from './outbox.ts';
-import type { PlainChange } from './plain-changes.ts';
+import type { ChangeContext, PlainChange } from './plain-changes.ts';
 import {
   type CheckedTransact,
   checkResult,
@@ -38,22 +32,6 @@ import {
   type TransactOptions,
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
-import type { ViewsLink } from './views-link.ts';
-
-/** What transactions need of their thread. */
-export interface TransactionWorld {
-  readonly client: LogClient;
-  readonly gate: OpenGate;
-  readonly line: CallLine;
-  readonly outbox: Outbox;
-  readonly playback: Playback;
-  readonly holds: Holds;
-  readonly precedence: Precedence;
-  readonly link: ViewsLink;
-  nameOf(object: ObjectId): string;
-  /** Called after each call: the log may need a checkpoint. */
-  called(isBlocking: boolean): void;
-}
 
 interface Attempt<T> {
   readonly result: T;
@@ -86,7 +64,7 @@ interface Begun<T> {
 const NOT_BEGUN: Begun<never> = { isLost: false };
 
 export class Transactions {
-  readonly #world: TransactionWorld;
+  readonly #world: ChangeContext;
   /** The transaction whose body is running. */
   current: Transaction | undefined;
   isReadOnly = false;
@@ -97,7 +75,7 @@ export class Transactions {
   /** Whether the result of the last attempt waits for the disk. The next transaction begins after that. */
   #kept: KeptResults | undefined;
 
-  constructor(world: TransactionWorld) {
+  constructor(world: ChangeContext) {
     this.#world = world;
   }
 

@@ -1,4 +1,5 @@
 /** Committed changes in log order, for applications that follow them. */
+
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeVerdicts } from '../base/checkpoint-index.ts';
@@ -25,6 +26,7 @@ import {
   type StreamId,
   Turns,
 } from '../records/log.ts';
+import type { LogReference } from '../records/log-reference.ts';
 import {
   isDrop,
   isRelocation,
@@ -76,9 +78,10 @@ export interface ChangesOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface FeedWorld
-  extends Pick<HostingWorld, 'client' | 'gate' | 'playback' | 'run' | 'sync' | 'directory'> {
+export interface PastWorld extends HostingWorld {
   readonly hosted: HostedObjects;
+  /** The change at a place in the log; undefined: it is trimmed. */
+  readonly updateAt: (at: LogReference) => Update | undefined;
 }
 
 const KEYS = ['objects', 'from', 'to', 'signal'];
@@ -86,7 +89,8 @@ const KEYS = ['objects', 'from', 'to', 'signal'];
 const LOOKED_AT_ONCE = 8;
 
 /** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
-export function readChanges(world: FeedWorld, options: ChangesOptions): AsyncIterable<Change> {
+export function readChanges(world: PastWorld, options: ChangesOptions): AsyncIterable<Change> {
+  world.gate.check();
   checkKeys('changes', options, KEYS);
   const { client, gate } = world;
   const { from = client.tail(), to, objects } = options;
@@ -112,7 +116,7 @@ interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
 }
 
 class ChangeSource implements FeedSource<Change>, StreamSet {
-  readonly #world: FeedWorld;
+  readonly #world: PastWorld;
   readonly #directory: Directory;
   readonly #from: ChangePlace;
   readonly #names: ReadonlySet<string> | undefined;
@@ -121,9 +125,9 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   /** Of the entry's records. */
   #next = 0;
 
-  constructor(world: FeedWorld, from: ChangePlace, names: ReadonlySet<string> | undefined) {
+  constructor(world: PastWorld, from: ChangePlace, names: ReadonlySet<string> | undefined) {
     this.#world = world;
-    this.#directory = world.directory();
+    this.#directory = world.directory;
     this.#from = from;
     this.#names = names;
     this.#entries = new CommittedEntries(world.client, from.position, names && this);

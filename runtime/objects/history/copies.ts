@@ -30,7 +30,7 @@ export interface CopiesOptions {
 
 /** All objects, in the order of their creation, as far as this thread has played. */
 export function listObjects({ directory }: PastWorld): ListedObject[] {
-  return Array.from(directory().entries, ([name, entry]) => ({ name, ...entry }));
+  return Array.from(directory.entries, ([name, entry]) => ({ name, ...entry }));
 }
 
 export class Copies {

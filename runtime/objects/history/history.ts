@@ -14,41 +14,11 @@ import {
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
-import type { Holds } from '../playback/holds.ts';
 import { Playback } from '../playback/playback.ts';
 import { checkPosition, type Position, takeTurns, unwritten } from '../records/log.ts';
-import type { LogReference } from '../records/log-reference.ts';
-import type { Update } from '../records/record.ts';
-import { type Change, type ChangesOptions, type FeedWorld, readChanges } from './change-feed.ts';
+import type { PastWorld } from './change-feed.ts';
 
-export interface PastWorld extends FeedWorld {
-  readonly holds: Holds;
-  /** The change at a place in the log; undefined: it is trimmed. */
-  readonly updateAt: (at: LogReference) => Update | undefined;
-}
-
-export class Past {
-  readonly world: PastWorld;
-
-  constructor(world: PastWorld) {
-    this.world = world;
-  }
-
-  /** See Tango.at. */
-  async at(position: Position): Promise<Snapshot> {
-    const { client, gate } = this.world;
-    gate.check();
-    checkPosition(position);
-    if (position > client.tail()) throw unwritten(position);
-    return Snapshot.at(this.world, position);
-  }
-
-  /** See Tango.changes. */
-  changes(options: ChangesOptions): AsyncIterable<Change> {
-    this.world.gate.check();
-    return readChanges(this.world, options);
-  }
-}
+export type { PastWorld };
 
 /** The objects of one position. */
 export interface ObjectsAt {
@@ -81,6 +51,9 @@ export class Snapshot implements ObjectsAt {
 
   /** @internal Use `tango.at`. Throws ERR_TRIMMED if neither the log nor a checkpoint reaches back there. */
   static async at(world: PastWorld, position: Position): Promise<Snapshot> {
+    world.gate.check();
+    checkPosition(position);
+    if (position > world.client.tail()) throw unwritten(position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
     const snapshot = new Snapshot(world, position, object);
     await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);

@@ -1,4 +1,5 @@
 /** The objects that are open in this thread: each is made once, and played to the position of the others. */
+
 import { TangoError } from '../../../actors/tango-error.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
@@ -17,18 +18,13 @@ import {
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
+import type { Compaction } from '../checkpoints/compaction.ts';
 import { Playback } from '../playback/playback.ts';
-import type { Precedence } from '../playback/precedence.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
-import {
-  invalid,
-  type LogClient,
-  type OpenGate,
-  type Position,
-  type Procedure,
-  pause,
-} from '../records/log.ts';
+import { invalid, type Position, type Procedure, pause } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
+import type { Sessions } from '../sessions/sessions.ts';
 import type { Directory } from './directory.ts';
 
 /** How long opening an object waits before it checks again whether a pass has ended. */
@@ -42,20 +38,11 @@ export interface HostedObject extends NewObject<unknown> {
   readonly name: string;
 }
 
-export interface HostingWorld {
-  readonly client: LogClient;
-  readonly gate: OpenGate;
-  readonly playback: Playback;
-  readonly directory: () => Directory;
-  run<T>(procedure: Procedure<T>): Promise<T>;
-  /** Plays to the tail. */
-  sync(): Promise<Position>;
-  readonly precedence: Precedence;
+export interface HostingWorld extends ThreadContext {
+  readonly directory: Directory;
   readonly requests: CheckpointRequests;
-  /** Called if an object was made but did not become one of this thread's. */
-  discarded(object: unknown): void;
-  /** Throws ERR_LOG_FULL if the log has no room for this many. */
-  checkObjects(objects: number): void;
+  readonly sessions: Sessions;
+  readonly compaction: Compaction;
   /** The binding for a new object; `host` gets its view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
@@ -91,7 +78,7 @@ export class HostedObjects {
   }
 
   typeOf(object: ObjectId): ObjectType<unknown> | undefined {
-    const named = this.#world.directory().objectOf(object);
+    const named = this.#world.directory.objectOf(object);
     return named === undefined ? undefined : this.#types.get(named.type);
   }
 
@@ -102,7 +89,7 @@ export class HostedObjects {
     this.#hosted.delete(object);
     this.#world.playback.unhost(object);
     hosted.player.drop(droppedError(name));
-    this.#world.discarded(hosted.object);
+    this.#world.sessions.unwatch(hosted.object);
   }
 
   /** The object of that name, the same one each time; creates it if there is none. */
@@ -141,7 +128,7 @@ export class HostedObjects {
     // A view that has failed here would fail again.
     if (known === undefined || this.#hosted.has(object)) return this.recorded(object);
     try {
-      const name = this.#world.directory().objectOf(object)?.name ?? '';
+      const name = this.#world.directory.objectOf(object)?.name ?? '';
       return detachedObject(known, object, name).player;
     } catch {
       // A class that can only be made with its options.
@@ -151,17 +138,19 @@ export class HostedObjects {
 
   /** As detached, for an object whose class cannot be asked. */
   recorded(object: ObjectId): Player {
-    return new RecordedHistory(this.#world.directory().objectOf(object)?.refers);
+    return new RecordedHistory(this.#world.directory.objectOf(object)?.refers);
   }
 
   async #open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    const directory = this.#world.directory();
+    const directory = this.#world.directory;
     const typeName = typeNameOf(type);
     let entry = directory.find(name);
     if (entry === undefined) {
       // BEFORE the name is taken for good: no name may be taken by a class that cannot be instantiated.
       detachedObject(type, DIRECTORY_ID, name, options);
-      this.#world.gate.runSync(() => this.#world.checkObjects(directory.entries.size + 1));
+      this.#world.gate.runSync(() =>
+        this.#world.compaction.checkObjects(directory.entries.size + 1),
+      );
       entry = await directory.create(name, typeName, keepsReferences(type));
     }
     checkType(name, typeName, entry.type);
@@ -172,7 +161,7 @@ export class HostedObjects {
     // The object was dropped meanwhile: its name stands for another one, or for none.
     if (directory.entries.get(name)?.id !== id) {
       this.#world.playback.unhost(id);
-      this.#world.discarded(object);
+      this.#world.sessions.unwatch(object);
       return this.#open(type, name, options);
     }
     this.#hosted.set(id, { type, options, name, object, player });
@@ -203,7 +192,7 @@ export class HostedObjects {
           await run(past.playTo(playback.position));
         }
       } catch (error) {
-        this.#world.discarded(object);
+        this.#world.sessions.unwatch(object);
         if (!isTrimmedError(error)) throw error;
         // A checkpoint has moved this thread's views ahead: try once more from there.
         await sync();

@@ -51,7 +51,7 @@ const [FAR, FAR_PER_STREAM] = [4096, 64];
 export class Playback {
   readonly #client: LogClient;
   readonly loader: EntryLoader;
-  readonly #judge: Judge;
+  readonly judge: Judge;
   readonly #restorer: StateRestorer;
   readonly players = new Map<ObjectId, Player>();
   readonly #streams = new ObjectStreams();
@@ -75,7 +75,7 @@ export class Playback {
     this.#streams.add(CHECKPOINTS_ID);
     this.#listener = listener;
     this.loader = new EntryLoader(client);
-    this.#judge = new Judge(client, this.loader);
+    this.judge = new Judge(client, this.loader);
     this.#restorer = new StateRestorer(client, this.loader, (body) => this.#foreign(body));
   }
 
@@ -100,10 +100,6 @@ export class Playback {
     const views = new StandingViews(tryLook, look);
     this.#standing.push(views);
     return views;
-  }
-
-  get judge(): Judge {
-    return this.#judge;
   }
 
   host(object: ObjectId, player: Player): void {
@@ -181,15 +177,18 @@ export class Playback {
     }
   }
 
-  /** Plays the next entry, which this thread has just appended; undefined: something has to be read first. */
+  /** Plays up to and including an entry that this thread has just appended; undefined: that has to wait. */
   tryPlayOwn(batch: RecordBatch, position: Position): readonly RecordOutcome[] | undefined {
-    if (this.isOccupied || this.isFrozen || this.position !== position) return undefined;
-    const aborted = this.#judge.tryDecide(position, batch.records, true);
-    if (aborted === undefined) return undefined;
-    // An object's code may begin another pass, which would meet this very entry.
-    this.isOccupied = true;
+    if (this.isOccupied || this.isFrozen) return undefined;
     try {
-      return this.#take(batch, aborted);
+      if (this.position !== position && !this.tryPlayTo(position)) return undefined;
+      const aborted = this.judge.tryDecide(position, batch.records, true);
+      // An object's code may begin another pass, which would meet this very entry.
+      this.isOccupied = true;
+      return aborted && this.#take(batch, aborted);
+    } catch {
+      // The entry is in the log all the same. A later pass gets that error again.
+      return undefined;
     } finally {
       this.isOccupied = false;
     }
@@ -267,9 +266,9 @@ export class Playback {
     const batch = yield* this.loader.load(position, this.#streams);
     if (this.#tryTake(batch) || typeof batch === 'string') return recordsOf(batch);
     // There may be a section for each object in it, and what it says of commits is known already.
-    const isKnown = this.#listener === NO_LISTENER && this.#judge.hasLearnt(position);
-    const records = isKnown ? [] : yield* this.#judge.whole(position, batch.records);
-    const aborted = yield* this.#judge.decide(position, records);
+    const isKnown = this.#listener === NO_LISTENER && this.judge.hasLearnt(position);
+    const records = isKnown ? [] : yield* this.judge.whole(position, batch.records);
+    const aborted = yield* this.judge.decide(position, records);
     const bytes = bytesKept(records, batch.bytes);
     this.#listener.played(batch, this.#take({ ...batch, records, bytes }, aborted));
     return recordsOf(batch);
@@ -279,11 +278,11 @@ export class Playback {
   #tryTake(batch: LoadedBatch): boolean {
     const { position } = this;
     if (typeof batch === 'string') {
-      if (batch === 'nothing') this.#judge.recent.put(position, NOTHING);
+      if (batch === 'nothing') this.judge.recent.put(position, NOTHING);
       this.position = position + 1;
       return true;
     }
-    const aborted = this.#judge.tryDecide(position, batch.records);
+    const aborted = this.judge.tryDecide(position, batch.records);
     if (aborted === undefined) return false;
     this.#listener.played(batch, this.#take(batch, aborted));
     return true;
@@ -294,7 +293,7 @@ export class Playback {
     if (this.#client.flight.depth > 0) return this.#takeOutside(batch, aborted);
     const { position } = this;
     const { records, bytes } = batch;
-    this.#judge.recent.put(position, { records, aborted, bytes });
+    this.judge.recent.put(position, { records, aborted, bytes });
     this.isApplying = true;
     try {
       // Usually there is one, and pushing to an empty array allocates room for seventeen.
@@ -363,7 +362,7 @@ export class Playback {
 
   #learn(encoded: Uint8Array, position: Position): void {
     const verdicts = decodeVerdicts(encoded, position);
-    this.#judge.passCheckpoint(position, verdicts);
+    this.judge.passCheckpoint(position, verdicts);
     if (this.#listener === NO_LISTENER) return;
     forgetSections(this.#client, position);
     this.#listener.checkpointed(decodeIndex(encoded, position));
@@ -373,7 +372,7 @@ export class Playback {
   *#jump(most: Position): Procedure<boolean> {
     for (let before: Position = -1; ; ) {
       const all = yield* checkpointsInLog(this.#client, this.loader);
-      this.#judge.learnAll(all);
+      this.judge.learnAll(all);
       const found = all.furthest(most);
       if (found === undefined || found.covered <= this.position) return false;
       try {
