@@ -171,7 +171,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a checkpoint that is played says nothing to the judge',
     file: PLAYBACK,
-    edits: [['this.#judge.passCheckpoint(position, verdicts);', '']],
+    edits: [['this.judge.passCheckpoint(position, verdicts);', '']],
     seenBy: [CHECKPOINTS, 'from below its limit aborts'],
   },
   {
@@ -183,7 +183,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a view that begins late does not know the checkpoints before its own',
     file: PLAYBACK,
-    edits: [['this.#judge.learnAll(all);', '']],
+    edits: [['this.judge.learnAll(all);', '']],
     seenBy: [CHECKPOINTS, 'holds on behind the mark'],
   },
   {

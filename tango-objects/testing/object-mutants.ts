@@ -121,7 +121,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a thread that only writes never learns that an object was dropped',
     file: VIEWS,
-    edits: [['memory.views.drops() !== this.#directory.drops', 'memory.views.drops() < 0']],
+    edits: [['memory.views.drops() !== this.directory.drops', 'memory.views.drops() < 0']],
     seenBy: [DROP, 'ends for every thread'],
   },
   {
@@ -196,12 +196,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'another pass plays an entry while its writer does',
     file: PLAYBACK,
-    edits: [
-      [
-        'this.isOccupied = true;\n        try {\n            return this.#take',
-        'try {\n            return this.#take',
-      ],
-    ],
+    edits: [['this.isOccupied = true;\n            return aborted', 'return aborted']],
     seenBy: ['tango-objects/testing/object-types', 'plays no change again'],
   },
   {
@@ -213,7 +208,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a change that is sent at once does not mind the loss of a session',
     file: OUTBOX,
-    edits: [['changes[i].term < session.losses', 'false']],
+    edits: [['term < session.losses', 'false']],
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {
@@ -329,7 +324,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the changes of a transaction have all one place',
     file: PLAYBACK,
-    edits: [['this.#apply(one, { ...at, update }, writer)', 'this.#apply(one, at, writer)']],
+    edits: [['{ position, index, update, from }', '{ position, index, update: 0, from }']],
     seenBy: [REFERENCES, 'one turn and one transaction'],
   },
   {
@@ -371,12 +366,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a change overtakes a transaction that was called before',
     file: 'runtime/objects/changes/plain-changes',
-    edits: [
-      [
-        'if (line.first === undefined)\n                    this.#sendSoon(queued);',
-        'if (true)\n                    this.#sendSoon(queued);',
-      ],
-    ],
+    edits: [['line.addChange(queued);', 'outbox.take(queued);']],
     seenBy: [CALLS, 'in which they were made: mailbox'],
   },
   {

@@ -86,7 +86,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'until() tells what it has found before that is on disk',
     file: 'runtime/objects/views',
-    edits: [['this.#link.kept?.told(found) ?? found', 'found']],
+    edits: [['this.link.kept?.told(found) ?? found', 'found']],
     seenBy: [RESULTS, /what was found is on the disk/],
   },
   {
