@@ -1,5 +1,4 @@
 /** Part of the view of an object in which sessions hold something: the sessions that have ended. */
-import type { Restoring } from '../runtime/objects/base/object-state.ts';
 import {
   incarnationOf,
   type OwnSession,
@@ -35,32 +34,9 @@ export class EndedSessions {
     for (const one of this.#ended) if (incarnationOf(one) === dead) this.#ended.delete(one);
   }
 
-  /** The slices of the object's state: the sessions that have ended, then `rest`. */
-  freeze(rest: Iterable<unknown>): Iterable<unknown> {
-    const ended = [...this.#ended];
-    return (function* () {
-      yield ended;
-      yield* rest;
-    })();
-  }
-
-  /**
-   * Takes the slices of freeze(), and passes on those of the rest. `become` puts the new state in the place
-   * of the old one, `told` may then say what has changed.
-   */
-  restoring(take: (slice: unknown) => void, become: () => void, told: () => void): Restoring {
-    let ended: readonly SessionId[] | undefined;
-    return {
-      take: (slice) => {
-        if (ended === undefined) ended = slice as SessionId[];
-        else take(slice);
-      },
-      end: () => {
-        become();
-        this.#ended = new Set(ended);
-        for (const session of this.#ended) this.#own?.lost(session);
-        told();
-      },
-    };
+  /** AFTER the rest of the view was restored: this thread may react to what it has lost. */
+  restore(ended: readonly SessionId[]): void {
+    this.#ended = new Set(ended);
+    for (const session of ended) this.#own?.lost(session);
   }
 }

@@ -9,13 +9,10 @@ const MIB = 1024 * 1024;
 
 const growing = suite('growing map');
 
-type Step = readonly ['set' | 'delete' | 'clear', number];
+type Step = readonly ['set' | 'delete', number];
 
 const steps = fc.array(
-  fc.tuple(
-    fc.constantFrom('set', 'set', 'set', 'delete', 'clear'),
-    fc.nat(60),
-  ) as fc.Arbitrary<Step>,
+  fc.tuple(fc.constantFrom('set', 'set', 'delete'), fc.nat(60)) as fc.Arbitrary<Step>,
   { maxLength: 300, size: 'max' },
 );
 
@@ -32,27 +29,18 @@ growing('is as a Map at every size, order included', () => {
   fc.assert(
     fc.property(steps, fc.constantFrom(...KEYS), fc.nat(40), (done, keyOf, mapMax) => {
       const plain = new Map<unknown, number | undefined>();
-      const versions = new Map<unknown, number>();
       const map = new GrowingMap<unknown, number | undefined>(mapMax);
       for (const [i, [what, number]] of done.entries()) {
         const key = keyOf(number);
         // A value may be undefined.
         const value = i % 3 === 0 ? undefined : i;
-        if (what === 'set') {
-          const version = i % 2 === 0 ? undefined : i;
-          assert.is(map.set(key, value, version), map);
-          plain.set(key, value);
-          versions.set(key, version ?? 0);
-        } else if (what === 'delete') assert.is(map.delete(key), plain.delete(key));
-        else if (i % 11 === 0) for (const one of [map, plain]) one.clear();
+        if (what === 'set') for (const one of [map, plain]) one.set(key, value);
+        else assert.is(map.delete(key), plain.delete(key));
         assert.is(map.size, plain.size);
         assert.equal([map.has(key), map.get(key)], [plain.has(key), plain.get(key)]);
-        assert.is(map.version(key), plain.has(key) ? versions.get(key) : undefined);
         assert.equal([...map], [...plain]);
       }
       assert.equal([...map.keys()], [...plain.keys()]);
-      const all = [...plain].map(([key, value]) => [key, value, versions.get(key)]);
-      assert.equal([...map.versioned()], all);
       for (const [key, value] of plain) assert.is(map.get(key), value);
     }),
     { numRuns: 300 },

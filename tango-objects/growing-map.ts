@@ -1,23 +1,19 @@
-/** What the views of objects are kept in: a Map of any size. */
+/** A Map of any size, for indexes. Unlike a KeyedMap it has no trials or cursors, and is small when empty. */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
 /** With this many times fewer entries, they are all in the Map again. */
 const SHRUNK = 8;
-/** The version of entries that were set without one. */
-const NO_VERSION = 0;
 
 /**
  * A map that can grow without pauses: a Map of a million entries takes 80 ms to double. Up to `mapMax`
  * entries it is a Map, which is the fastest to read; later ones are in a table.
  *
- * Keys are primitives. Beside its value, each has a number, its version. Iteration is in the order in which
- * keys were first set; the map must not be changed meanwhile.
+ * Keys are primitives. Iteration is in the order in which keys were first set; the map must not be changed
+ * meanwhile.
  */
 export class GrowingMap<K, V> implements Iterable<[K, V]> {
   readonly #mapMax: number;
-  #map = new Map<K, V>();
-  /** The versions other than NO_VERSION; kept apart, since most reads want the value alone. */
-  #versions: Map<K, number> | undefined;
+  readonly #map = new Map<K, V>();
   /** The entries that were set after all those in the map. undefined: there are none. */
   #table: HashTable<K, V> | undefined;
 
@@ -38,43 +34,19 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
     return later === undefined ? this.#map.get(key) : later;
   }
 
-  /** undefined: the key is absent. */
-  version(key: K): number | undefined {
-    if (this.#map.has(key)) return this.#versions?.get(key) ?? NO_VERSION;
-    return this.#table?.version(key);
-  }
-
-  set(key: K, value: V, version = NO_VERSION): this {
+  set(key: K, value: V): void {
     const isFull = this.#table !== undefined || this.#map.size >= this.#mapMax;
-    if (isFull && !this.#map.has(key)) {
-      this.#table ??= new HashTable();
-      this.#table.set(key, value, version);
-      return this;
-    }
-    this.#map.set(key, value);
-    if (version === NO_VERSION) this.#versions?.delete(key);
-    else {
-      this.#versions ??= new Map();
-      this.#versions.set(key, version);
-    }
-    return this;
+    if (isFull && !this.#map.has(key)) (this.#table ??= new HashTable()).set(key, value, 0);
+    else this.#map.set(key, value);
   }
 
   delete(key: K): boolean {
-    this.#versions?.delete(key);
     const isDeleted = this.#map.delete(key) || this.#table?.delete(key) === true;
     if (this.#table !== undefined && this.size * SHRUNK < this.#mapMax) {
-      const left = [...this.versioned()];
-      this.clear();
-      for (const [one, value, version] of left) this.set(one, value, version);
+      for (const [one, value] of this.#table) this.#map.set(one, value);
+      this.#table = undefined;
     }
     return isDeleted;
-  }
-
-  clear(): void {
-    this.#map = new Map();
-    this.#versions = undefined;
-    this.#table = undefined;
   }
 
   [Symbol.iterator](): IterableIterator<[K, V]> {
@@ -83,14 +55,6 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
 
   *keys(): IterableIterator<K> {
     for (const [key] of this) yield key;
-  }
-
-  /** Entries with their versions. */
-  *versioned(): IterableIterator<[key: K, value: V, version: number]> {
-    for (const [key, value] of this.#map) {
-      yield [key, value, this.#versions?.get(key) ?? NO_VERSION];
-    }
-    if (this.#table !== undefined) yield* this.#table;
   }
 
   *#both(table: HashTable<K, V>): IterableIterator<[K, V]> {

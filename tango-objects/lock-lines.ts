@@ -8,10 +8,13 @@
  *
  * Every operation is O(1), and undoing it costs as much as it has changed.
  */
-import { slicesOf } from '../runtime/objects/base/sliced-object.ts';
+import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { SessionId } from '../runtime/objects/sessions/own-session.ts';
-import { MapCell } from './layered-map.ts';
+import { GrowingMap } from './growing-map.ts';
+import { KeyedMap } from './keyed-map.ts';
+import { frozenState, restoringState } from './state-slices.ts';
+import { allOf, type Cursor, TIMELESS } from './versioned-entries.ts';
 
 /** A request for a lock. */
 export interface Request {
@@ -67,23 +70,23 @@ type SavedRequest = readonly [
 ];
 
 export class LockLines {
-  readonly #places = new MapCell<string, Place>();
-  readonly #lines = new MapCell<string, Line>();
-  /** How many places each session has. */
-  readonly #sessions = new MapCell<SessionId, number>();
+  readonly #places = new KeyedMap<string, Place>();
+  readonly #lines = new KeyedMap<string, Line>();
+  /** How many places each session has. There are few sessions, so a trial copies this. */
+  #sessions = new Map<SessionId, number>();
   /** Tokens of released locks, the last one at the end. */
   #idle = new Map<string, number>();
   #floor = 0;
 
   /** The names of the locks that are held. */
-  *held(): Iterable<string> {
-    for (const [lock] of this.#lines.map) yield lock;
+  held(): Iterable<string> {
+    return allOf(this.#lines.cursor(), ({ key }) => key);
   }
 
   /** Those that hold the lock, and have a token above `above`; the newest first. */
   *holders(lock: string, above = 0): Iterable<Holder> {
-    for (let key = this.#lines.map.get(lock)?.newest; key !== undefined; ) {
-      const { request, token, before } = this.#places.map.get(key) as Place;
+    for (let key = this.#lines.get(lock)?.newest; key !== undefined; ) {
+      const { request, token, before } = this.#places.get(key) as Place;
       if (token === undefined || token <= above) return;
       yield { ...request, token };
       key = before;
@@ -92,54 +95,54 @@ export class LockLines {
 
   /** The one that has held the lock longest. */
   holder(lock: string): Holder | undefined {
-    const line = this.#lines.map.get(lock);
+    const line = this.#lines.get(lock);
     if (line === undefined) return undefined;
-    const { request, token } = this.#places.map.get(line.first) as Place;
+    const { request, token } = this.#places.get(line.first) as Place;
     return { ...request, token: token as number };
   }
 
   /** The last one that was given, while the lock is held. */
   lastToken(lock: string): number {
-    return this.#lines.map.get(lock)?.token ?? 0;
+    return this.#lines.get(lock)?.token ?? 0;
   }
 
   /** How many requests wait for the lock. */
   waiting(lock: string): number {
-    const line = this.#lines.map.get(lock);
+    const line = this.#lines.get(lock);
     return line === undefined ? 0 : Math.max(0, line.length - line.permits);
   }
 
   isFree(lock: string): boolean {
-    const line = this.#lines.map.get(lock);
+    const line = this.#lines.get(lock);
     return line === undefined || line.length < line.permits;
   }
 
   /** False: the lock is in use with another number of permits. */
   mayHave(lock: string, permits: number): boolean {
-    return (this.#lines.map.get(lock)?.permits ?? permits) === permits;
+    return (this.#lines.get(lock)?.permits ?? permits) === permits;
   }
 
   has(request: Request): boolean {
-    return this.#places.map.has(keyOf(request));
+    return this.#places.has(keyOf(request));
   }
 
   /** The token of a request that holds its lock. */
   tokenOf(request: Request): number | undefined {
-    return this.#places.map.get(keyOf(request))?.token;
+    return this.#places.get(keyOf(request))?.token;
   }
 
-  *sessions(): Iterable<SessionId> {
-    for (const [session] of this.#sessions.map) yield session;
+  sessions(): Iterable<SessionId> {
+    return this.#sessions.keys();
   }
 
   hasSession(session: SessionId): boolean {
-    return this.#sessions.map.has(session);
+    return this.#sessions.has(session);
   }
 
   /** The first `most` locks that the session holds or waits for. O(n) in all requests. */
   locksOf(session: SessionId, most: number): string[] {
     const locks = new Set<string>();
-    for (const [, { request }] of this.#places.map) {
+    for (const request of allOf(this.#places.cursor(), ({ value }) => value.request)) {
       if (request.session === session) locks.add(request.lock);
       if (locks.size === most) break;
     }
@@ -149,53 +152,53 @@ export class LockLines {
   /** Puts the request at the end of the line, unless it is already there. */
   add(request: Request): void {
     const key = keyOf(request);
-    if (this.#places.map.has(key)) return;
+    if (this.#places.has(key)) return;
     const { lock, session, permits } = request;
-    const line = this.#lines.map.get(lock);
+    const line = this.#lines.get(lock);
     this.#count(session, 1);
     if (line === undefined) {
       const token = (this.#idle.get(lock) ?? this.#floor) + 1;
       this.#idle.delete(lock);
-      this.#places.map.set(key, { request, before: undefined, next: undefined, token });
-      this.#lines.map.set(lock, { permits, token, newest: key, first: key, last: key, length: 1 });
+      this.#places.set(key, { request, before: undefined, next: undefined, token });
+      this.#lines.set(lock, { permits, token, newest: key, first: key, last: key, length: 1 });
       return;
     }
     const holds = line.length < line.permits;
     const token = holds ? line.token + 1 : undefined;
-    this.#places.map.set(key, { request, before: line.last, next: undefined, token });
+    this.#places.set(key, { request, before: line.last, next: undefined, token });
     this.#link(line.last, { next: key });
     const given = token === undefined ? {} : { token, newest: key };
-    this.#lines.map.set(lock, { ...line, ...given, last: key, length: line.length + 1 });
+    this.#lines.set(lock, { ...line, ...given, last: key, length: line.length + 1 });
   }
 
   /** Takes the request out of the line; if it held the lock, the next one does. False: it was not there. */
   remove(request: Request): boolean {
     const key = keyOf(request);
-    const place = this.#places.map.get(key);
+    const place = this.#places.get(key);
     if (place === undefined) return false;
     const { before, next } = place;
     const { lock, session } = request;
-    const line = this.#lines.map.get(lock) as Line;
-    this.#places.map.delete(key);
+    const line = this.#lines.get(lock) as Line;
+    this.#places.delete(key);
     this.#count(session, -1);
     this.#link(before, { next });
     this.#link(next, { before });
     if (line.length === 1) {
-      this.#lines.map.delete(lock);
+      this.#lines.delete(lock);
       this.#release(lock, line.token);
       return true;
     }
     const first = (before === undefined ? next : line.first) as string;
     const last = next === undefined ? (before as string) : line.last;
     const shorter = { ...line, first, last, length: line.length - 1 };
-    this.#lines.map.set(lock, place.token === undefined ? shorter : this.#passOn(shorter, place));
+    this.#lines.set(lock, place.token === undefined ? shorter : this.#passOn(shorter, place));
     return true;
   }
 
   /** `left`: it held the lock, and has left the line. */
   #passOn(line: Line, left: Place): Line {
     const isNewest = keyOf(left.request) === line.newest;
-    const next = isNewest ? left.next : this.#places.map.get(line.newest)?.next;
+    const next = isNewest ? left.next : this.#places.get(line.newest)?.next;
     if (next === undefined) return isNewest ? { ...line, newest: left.before as string } : line;
     const token = line.token + 1;
     this.#link(next, { token });
@@ -206,8 +209,8 @@ export class LockLines {
   end(session: SessionId, locks: readonly string[]): void {
     for (const lock of locks) {
       const own: Request[] = [];
-      for (let key = this.#lines.map.get(lock)?.first; key !== undefined; ) {
-        const { request, next } = this.#places.map.get(key) as Place;
+      for (let key = this.#lines.get(lock)?.first; key !== undefined; ) {
+        const { request, next } = this.#places.get(key) as Place;
         if (request.session === session) own.push(request);
         key = next;
       }
@@ -217,67 +220,43 @@ export class LockLines {
   }
 
   tryOut(): Undo {
-    const trials = [this.#places.tryOut(), this.#lines.tryOut(), this.#sessions.tryOut()];
-    const [idle, floor] = [new Map(this.#idle), this.#floor];
+    const trials = [this.#places.tryOut(), this.#lines.tryOut()];
+    const [sessions, idle, floor] = [new Map(this.#sessions), new Map(this.#idle), this.#floor];
     return nestable(
       () => {
-        for (const trial of trials) trial.undo();
+        for (const undo of trials) undo();
+        this.#sessions = sessions;
         this.#idle = idle;
         this.#floor = floor;
       },
       () => {
-        for (const trial of trials) trial.keep();
+        for (const trial of trials) trial.keep?.();
       },
     );
   }
 
-  /** The whole view as it is now, in slices, whatever becomes of it until thaw(). */
-  freeze(): { readonly slices: Iterable<unknown>; thaw(): Iterable<void> } {
+  /** The whole view as it is now, behind the sessions that have `ended`. */
+  freeze(ended: readonly SessionId[]): FrozenState {
     const released: Released = { floor: this.#floor, idle: [...this.#idle] };
-    const places = this.#places.freeze();
-    const lines = this.#lines.freeze();
-    const requests = function* (): Iterable<SavedRequest> {
-      for (const [, { request, token: own = 0 }] of places.map) {
-        const { lock, session, number, permits } = request;
-        const { token } = lines.map.get(lock) as Line;
-        const saved = [lock, token, session, number] as const;
-        yield permits === 1 ? saved : [...saved, permits, own];
-      }
-    };
-    return {
-      slices: (function* () {
-        yield released;
-        yield* slicesOf(requests());
-      })(),
-      *thaw() {
-        yield* lines.thaw();
-        yield* places.thaw();
-      },
-    };
+    return frozenState(
+      [ended, released],
+      savedRequests(this.#places.cursor(), this.#lines.cursor()),
+    );
   }
 
-  /** Takes in a slice of freeze(); the view has to be a fresh one. */
-  take(slice: unknown): void {
-    if (!Array.isArray(slice)) {
-      const { floor, idle } = slice as Released;
-      this.#floor = floor;
-      this.#idle = new Map(idle);
-      return;
-    }
-    for (const [
-      lock,
-      token,
-      session,
-      number,
-      permits = 1,
-      own = token,
-    ] of slice as SavedRequest[]) {
+  /** Takes the slices of freeze(); the view has to be a fresh one. */
+  restoring(end: (ended: readonly SessionId[]) => void): Restoring {
+    const take = ([lock, token, session, number, permits = 1, own = token]: SavedRequest): void => {
       const request = { session, number, lock, permits };
       this.add(request);
       if (this.tokenOf(request) !== undefined) this.#link(keyOf(request), { token: own });
-      const line = this.#lines.map.get(lock) as Line;
-      this.#lines.map.set(lock, { ...line, token });
-    }
+      this.#lines.set(lock, { ...(this.#lines.get(lock) as Line), token });
+    };
+    return restoringState(2, take, (ended: SessionId[], { floor, idle }: Released) => {
+      this.#floor = floor;
+      this.#idle = new Map(idle);
+      end(ended);
+    });
   }
 
   #release(lock: string, token: number): void {
@@ -290,17 +269,37 @@ export class LockLines {
 
   #link(key: string | undefined, to: Partial<Place>): void {
     if (key === undefined) return;
-    this.#places.map.set(key, { ...(this.#places.map.get(key) as Place), ...to });
+    this.#places.set(key, { ...(this.#places.get(key) as Place), ...to });
   }
 
   #count(session: SessionId, more: number): void {
-    const count = (this.#sessions.map.get(session) ?? 0) + more;
-    if (count === 0) this.#sessions.map.delete(session);
-    else this.#sessions.map.set(session, count);
+    const count = (this.#sessions.get(session) ?? 0) + more;
+    if (count === 0) this.#sessions.delete(session);
+    else this.#sessions.set(session, count);
   }
 }
 
+/** A request is looked up several times in a row, and a new string would be hashed each time. */
+let latest = { session: 0, number: 0, key: '0 0' };
+
 /** Different for any two requests, of whatever threads. */
-function keyOf({ session, number }: Pick<Request, 'session' | 'number'>): string {
-  return `${session} ${number}`;
+function keyOf({ session, number }: Request): string {
+  if (session !== latest.session || number !== latest.number) {
+    latest = { session, number, key: `${session} ${number}` };
+  }
+  return latest.key;
+}
+
+function* savedRequests(
+  places: Cursor<string, Place>,
+  lines: Cursor<string, Line>,
+): Iterable<SavedRequest> {
+  const tokens = new GrowingMap<string, number>();
+  for (const { request, token: own = 0 } of allOf(places, ({ value }) => value)) {
+    const { lock, session, number, permits } = request;
+    // Lines are roughly in the order of their requests, so this is usually one step or none.
+    while (!tokens.has(lock) && lines.advance(TIMELESS)) tokens.set(lines.key, lines.value.token);
+    const saved = [lock, tokens.get(lock) as number, session, number] as const;
+    yield permits === 1 ? saved : [...saved, permits, own];
+  }
 }

@@ -3,7 +3,6 @@
  * If each were an object of its own, dropping an unused lock would race with requests for it. A session also
  * loses all of its locks at one place. But a thread that uses one lock plays the changes to all of them.
  */
-
 import type { TangoError } from '../actors/tango-error.ts';
 import { abortedError, invalid } from '../runtime/log/arguments.ts';
 import type { Durability } from '../runtime/log/durability.ts';
@@ -111,7 +110,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return part;
   }
 
-  /** The names of the locks that are held; valid until the next read. */
+  /** The names of the locks that are held. */
   held(): Iterable<string> {
     this.ready();
     return this.#lines.held();
@@ -234,22 +233,17 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   protected freeze(): FrozenState {
-    const { slices, thaw } = this.#lines.freeze();
-    return { slices: this.#ended.freeze(slices), thaw };
+    return this.#lines.freeze([...this.#ended.values()]);
   }
 
   protected restoring(): Restoring {
     const lines = new LockLines();
-    return this.#ended.restoring(
-      (slice) => lines.take(slice),
-      () => {
-        this.#lines = lines;
-      },
-      () => {
-        this.#sessions?.watch(this);
-        this.#waits.tellAll();
-      },
-    );
+    return lines.restoring((ended) => {
+      this.#lines = lines;
+      this.#ended.restore(ended);
+      this.#sessions?.watch(this);
+      this.#waits.tellAll();
+    });
   }
 
   protected override tryOut(): Undo {

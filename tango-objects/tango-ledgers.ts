@@ -15,14 +15,10 @@ import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
-import { MapCell } from './layered-map.ts';
-import {
-  FIRST_EPOCH,
-  type Ledger,
-  ledgerSlices,
-  newLedger,
-  restoringLedgers,
-} from './ledger-slices.ts';
+import { CountedTree } from './counted-tree.ts';
+import { KeyedMap } from './keyed-map.ts';
+import { frozenState, restoringState } from './state-slices.ts';
+import { allOf } from './versioned-entries.ts';
 
 /** What a change does, as stored in the log. */
 const CREATE = 0;
@@ -44,6 +40,23 @@ export interface LedgerEntriesOptions {
   readonly to?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
+
+interface Ledger {
+  /** undefined: the ledger is sealed. */
+  readonly writer: number | undefined;
+  /** Where each entry is in the log. */
+  readonly entries: CountedTree<ApplyContext>;
+  /** The entries may be changed in place while this is the epoch of the view. */
+  readonly epoch: number;
+}
+
+/** Ledgers without entries share one tree, which no view may change. */
+const EMPTY = { entries: new CountedTree<ApplyContext>(), epoch: -1 };
+
+/** A checkpoint has how many ledgers were ever created, then each ledger with the places of its entries. */
+type Saved =
+  | readonly [ledger: number, writer: number | undefined]
+  | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
 /** The number of an entry; undefined: the ledger is sealed, written by another thread, or deleted. */
 type EntryNumber = number | undefined;
@@ -83,21 +96,26 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   /** In the order of their numbers. */
-  #ledgers = new MapCell<number, Ledger>();
+  #ledgers = new KeyedMap<number, Ledger>();
   #created = 0;
   /** Ledgers of an earlier epoch are in a checkpoint or below a trial, and not changed in place. */
-  #epoch = FIRST_EPOCH;
+  #epoch = 0;
 
   /** The numbers of all ledgers that are not deleted, ascending. Conflicts only with create and delete. */
   list(): number[] {
     this.ready(LIST);
-    return Array.from(this.#ledgers.map, ([ledger]) => ledger);
+    return Array.from(this.#all(), ([ledger]) => ledger);
   }
 
   /** @internal How many ledgers were ever created: the number of the next one. */
   get created(): number {
     this.ready(LIST);
     return this.#created;
+  }
+
+  /** @internal Makes empty ledgers that this thread writes: in the next checkpoint, but in no entry. */
+  importLedgers(created: number, ledgers: readonly number[]): void {
+    this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
   }
 
   /** The number of the last entry; -1: there is none. */
@@ -207,7 +225,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
   protected override hasEffect(operation: Operation): boolean {
     const [kind, number, writer] = operation;
     if (kind === CREATE || kind === RELOCATE) return true;
-    const ledger = this.#ledgers.map.get(number);
+    const ledger = this.#ledgers.get(number);
     if (ledger === undefined || kind === DELETE) return ledger !== undefined;
     return kind === APPEND ? ledger.writer === writer : ledger.writer !== undefined;
   }
@@ -215,17 +233,17 @@ export class TangoLedgers extends SlicedObject<Operation> {
   protected apply(operation: Operation, at: ApplyContext): number | boolean | undefined {
     if (operation[0] === CREATE) return this.#create(operation[1]);
     const number = operation[1];
-    const ledger = this.#ledgers.map.get(number);
+    const ledger = this.#ledgers.get(number);
     if (ledger === undefined) return operation[0] === DELETE ? false : undefined;
     switch (operation[0]) {
       case APPEND:
         if (operation[2] !== ledger.writer) return undefined;
         return this.#own(number, ledger).entries.push(at) - 1;
       case SEAL:
-        this.#ledgers.map.set(number, { ...ledger, writer: undefined });
+        this.#ledgers.set(number, { ...ledger, writer: undefined });
         return ledger.entries.length - 1;
       case DELETE:
-        return this.#ledgers.map.delete(number);
+        return this.#ledgers.delete(number);
       case RELOCATE:
         // An entry never changes, so one place is as good as another.
         this.#own(number, ledger).entries.set(operation[2], at);
@@ -234,56 +252,64 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected freeze(): FrozenState {
-    const { map, thaw } = this.#ledgers.freeze();
     this.#epoch++;
-    return { slices: ledgerSlices(this.#created, map), references: placesOf(map), thaw };
+    const { slices } = frozenState([this.#created], savedOf(this.#all()));
+    return { slices, references: placesOf(this.#all()) };
   }
 
   protected restoring(): Restoring {
-    return restoringLedgers((created, ledgers) => {
+    const ledgers = new KeyedMap<number, Ledger>();
+    const take = (saved: Saved): void => {
+      if (saved.length === 2) return ledgers.set(saved[0], { writer: saved[1], ...EMPTY });
+      const [number, position, index, update, from] = saved;
+      const { entries } = this.#own(number, ledgers.get(number) as Ledger, ledgers);
+      entries.push({ position, index, update, from });
+    };
+    return restoringState(1, take, (created: number) => {
       this.#created = created;
-      this.#ledgers = new MapCell(ledgers);
-      this.#epoch++;
+      this.#ledgers = ledgers;
     });
   }
 
   protected override *references(): Iterable<PlacedEntry> {
-    for (const place of placesOf(this.#ledgers.map)) if (place !== undefined) yield place;
+    for (const place of placesOf(this.#all())) if (place !== undefined) yield place;
   }
 
   protected override relocation(operation: Operation, at: ApplyContext): Operation | undefined {
     const { ledger, entry } = at as PlacedEntry;
-    const now = this.#ledgers.map.get(ledger)?.entries.at(entry);
+    const now = this.#ledgers.get(ledger)?.entries.at(entry);
     if (now === undefined || !isSamePlace(now, at)) return undefined;
     return [RELOCATE, ledger, entry, bytesOf(operation)];
   }
 
   protected override tryOut(): Undo {
     const created = this.#created;
-    const trial = this.#ledgers.tryOut();
+    const undo = this.#ledgers.tryOut();
     this.#epoch++;
-    return nestable(
-      () => {
-        trial.undo();
-        this.#created = created;
-        // What was made on trial shares nodes with what was there before.
-        this.#epoch++;
-      },
-      () => trial.keep(),
-    );
+    return nestable(() => {
+      undo();
+      this.#created = created;
+      // What was made on trial shares nodes with what was there before.
+      this.#epoch++;
+    }, undo.keep);
+  }
+
+  /** The ledgers as they are now. */
+  #all(): Iterable<[number, Ledger]> {
+    return allOf(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
   }
 
   #create(writer: number): number {
     const ledger = this.#created++;
-    this.#ledgers.map.set(ledger, newLedger(writer));
+    this.#ledgers.set(ledger, { writer, ...EMPTY });
     return ledger;
   }
 
   /** The ledger, in a form that may be changed in place. */
-  #own(number: number, ledger: Ledger): Ledger {
+  #own(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
     if (ledger.epoch === this.#epoch) return ledger;
     const own = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
-    this.#ledgers.map.set(number, own);
+    ledgers.set(number, own);
     return own;
   }
 
@@ -297,7 +323,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
   #known(ledger: number): Ledger {
     checkInteger('ledger', ledger, 0, Number.MAX_SAFE_INTEGER);
     this.ready(ledger);
-    const known = this.#ledgers.map.get(ledger);
+    const known = this.#ledgers.get(ledger);
     if (known !== undefined) return known;
     // Creating it would not count as a change to an existing ledger.
     this.ready(LIST);
@@ -315,6 +341,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
     if (operation !== undefined) return bytesOf(operation);
     const text = `the ledger has no such entry: ledger=${ledger}, entry=${entry}`;
     throw new TangoError('ERR_UNWRITTEN', text, { object: this.name, key: ledger });
+  }
+}
+
+function* savedOf(ledgers: Iterable<[number, Ledger]>): Iterable<Saved> {
+  for (const [ledger, { writer, entries }] of ledgers) {
+    yield [ledger, writer];
+    for (const at of entries.values()) yield [ledger, at.position, at.index, at.update, at.from];
   }
 }
 

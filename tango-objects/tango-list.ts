@@ -3,13 +3,14 @@ import { TangoError } from '../actors/tango-error.ts';
 import { checkFunction, checkInteger } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
-import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
+import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { CountedTree } from './counted-tree.ts';
 import type { ListChange } from './described-changes.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
 import { LazyIterator, END as NO_MORE } from './lazy-iterator.ts';
 import { sameAs, throughLog } from './same-value.ts';
+import { frozenState, mapped, restoringState } from './state-slices.ts';
 
 /** What a change does, as stored in the log. */
 const APPEND = 0;
@@ -33,15 +34,6 @@ const SLICE_KEYS_MAX = 64;
 
 /** How many elements a search or an iteration takes out of the tree at a time. */
 const READ_AT_ONCE = 128;
-
-/** The result of a change whose index was outside the list: the length of the list. */
-class Outside {
-  readonly length: number;
-
-  constructor(length: number) {
-    this.length = length;
-  }
-}
 
 /**
  * Reading or changing one element is O(log n), a slice takes that plus its length, and iteration is O(n).
@@ -238,22 +230,15 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected freeze(): FrozenState {
     const elements = this.#elements;
     this.#elements = elements.fork();
-    const contents = function* (): Iterable<T> {
-      for (const element of elements.values()) yield contentOf(element);
-    };
-    return { slices: slicesOf(contents()) };
+    return frozenState([], mapped(elements.values(), contentOf));
   }
 
   protected restoring(): Restoring {
     const elements = new CountedTree<Kept<T>>();
-    return {
-      take: (slice) => {
-        for (const element of slice as T[]) elements.push(keep(element));
-      },
-      end: () => {
-        this.#elements = elements;
-      },
-    };
+    const take = (element: T) => elements.push(keep(element));
+    return restoringState(0, take, () => {
+      this.#elements = elements;
+    });
   }
 
   protected override tryOut(): Undo {
@@ -283,8 +268,8 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  #makeAt(operation: AtIndex<T>): Kept<T> | Outside | undefined {
-    if (!this.#isWithin(operation)) return new Outside(this.#elements.length);
+  #makeAt(operation: AtIndex<T>): Kept<T> | TangoError | undefined {
+    if (!this.#isWithin(operation)) return this.#outside(operation[1]);
     const [kind, index, value] = operation;
     if (kind === DELETE) return this.#elements.delete(index);
     if (kind === SET) this.#elements.set(index, keep(value as T));
@@ -299,7 +284,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   #changedAt<R>(operation: AtIndex<T>, keys: readonly unknown[]): Promise<R> {
     if (this.#binding.isInBody()) return Promise.resolve(this.#changeAt<R>(operation, keys));
-    return this.change(operation, keys).then((result) => this.#within<R>(operation[1], result));
+    return this.change<Kept<R>>(operation, keys).then(ownCopyOf);
   }
 
   /** In a body the change is refused BEFORE it is part of the transaction. */
@@ -308,18 +293,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
       this.check(operation);
       if (operation[0] === SET) this.#readElement(operation[1]);
       else this.ready();
-      if (!this.#isWithin(operation)) throw this.#outside(operation[1], this.#elements.length);
+      if (!this.#isWithin(operation)) throw this.#outside(operation[1]);
     }
-    return this.#within<R>(operation[1], this.changeSync(operation, keys));
+    return ownCopyOf(this.changeSync<Kept<R>>(operation, keys));
   }
 
-  #within<R>(index: number, result: unknown): R {
-    if (result instanceof Outside) throw this.#outside(index, result.length);
-    return ownCopyOf(result as Kept<R>);
-  }
-
-  #outside(index: number, length: number): TangoError {
-    const text = `index must be within the list: index=${index}, length=${length}`;
+  #outside(index: number): TangoError {
+    const text = `index must be within the list: index=${index}, length=${this.#elements.length}`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, { object: this.name });
   }
 

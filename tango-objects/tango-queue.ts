@@ -3,10 +3,11 @@ import { abortedError, checkKeys, checkSignal } from '../runtime/log/arguments.t
 import { inTurns } from '../runtime/log/loop-turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
-import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
+import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
 import { END, LazyIterator } from './lazy-iterator.ts';
+import { frozenState, mapped, restoringState } from './state-slices.ts';
 import { WaitingLine } from './waiting-line.ts';
 
 /** What a change does, as stored in the log. */
@@ -175,29 +176,17 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** The number of the first element, then the elements. */
   protected freeze(): FrozenState {
-    const head = this.#head;
-    const elements = this.#held();
-    const slices = function* (): Iterable<unknown> {
-      yield head;
-      yield* slicesOf(elements.map(contentOf));
-    };
-    return { slices: slices() };
+    return frozenState([this.#head], mapped(this.#held(), contentOf));
   }
 
   protected restoring(): Restoring {
-    let head: number | undefined;
     const elements: Kept<T>[] = [];
-    return {
-      take: (slice) => {
-        if (head === undefined) head = slice as number;
-        else for (const element of slice as T[]) elements.push(keep(element));
-      },
-      end: () => {
-        this.#elements = elements;
-        this.#iterated = 0;
-        this.#first = this.#head = head ?? 0;
-      },
-    };
+    const take = (element: T) => elements.push(keep(element));
+    return restoringState(1, take, (head: number) => {
+      this.#elements = elements;
+      this.#iterated = 0;
+      this.#first = this.#head = head;
+    });
   }
 
   /** Nothing is released on trial: what was pushed is behind the others, and is removed. */

@@ -1,13 +1,13 @@
 /** A set in which each member conflicts by itself. */
-
 import { checkFunction } from '../runtime/log/arguments.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
-import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
+import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import type { Undo } from '../runtime/objects/base/trials.ts';
 import type { SetChange } from './described-changes.ts';
 import { guarded } from './kept-value.ts';
 import { KeyedMap } from './keyed-map.ts';
 import { closable, END, LazyIterator } from './lazy-iterator.ts';
+import { frozenState, restoringState } from './state-slices.ts';
 import { allOf, TIMELESS } from './versioned-entries.ts';
 
 /** What a change does, as stored in the log. */
@@ -125,17 +125,16 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected freeze(): FrozenState {
-    return { slices: slicesOf(allOf(this.#members.cursor(), ({ key }) => key)) };
+    return frozenState(
+      [],
+      allOf(this.#members.cursor(), ({ key }) => key),
+    );
   }
 
   protected restoring(): Restoring {
     const members = new KeyedMap<T, undefined>();
-    return {
-      take: (slice) => {
-        for (const value of slice as T[]) members.set(value, undefined);
-      },
-      end: () => this.#members.become(members),
-    };
+    const take = (value: T): void => members.set(value, undefined);
+    return restoringState(0, take, () => this.#members.become(members));
   }
 
   protected override tryOut(): Undo {

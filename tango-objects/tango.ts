@@ -1,5 +1,5 @@
 /** Tango, with calls for the built-in objects. */
-
+import { refuseDeno } from '../actors/other-runtimes.ts';
 import { keepName, TangoError } from '../actors/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
@@ -17,9 +17,9 @@ import { TangoJobs } from './jobs/tango-jobs.ts';
 import { LockTable } from './lock-table.ts';
 import type { LogMapOptions, MapOptions } from './map-options.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
-import { OpenPools } from './pool/open-pools.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
-import type { TangoPool } from './pool/tango-pool.ts';
+import { checkPoolOptions } from './pool/pool-options.ts';
+import { TangoPool } from './pool/tango-pool.ts';
 import type { TaskModule } from './pool/task-types.ts';
 import { TangoCounter } from './tango-counter.ts';
 import { TangoLedgers } from './tango-ledgers.ts';
@@ -34,6 +34,9 @@ import { TangoSortedMap } from './tango-sorted-map.ts';
 import { metricsText } from './watching/metrics.ts';
 import { type ObjectInfo, objectInfos } from './watching/object-info.ts';
 
+/** How long close() waits for the tasks of pools. */
+const DRAIN_MS_MAX = 5000;
+
 export interface ExportOptions {
   /** The names of the objects to export; default: all. */
   readonly objects?: readonly string[] | undefined;
@@ -46,7 +49,7 @@ export class Tango extends TangoOfLog {
     takeTurns(Tango, 'objects');
   }
 
-  readonly #pools: OpenPools;
+  readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close'>>();
   #closing: Promise<void> | undefined;
 
   /** @internal Use `open` or `attach`. */
@@ -65,7 +68,6 @@ export class Tango extends TangoOfLog {
       TangoLedgers,
       TangoJobs,
     ]);
-    this.#pools = new OpenPools(parts.handle, parts.memory);
   }
 
   /**
@@ -79,7 +81,30 @@ export class Tango extends TangoOfLog {
     // Throws once the log is closed.
     this.log.tailSync();
     if (this.#closing !== undefined) throw new TangoError('ERR_CLOSED', 'the log is closed');
-    return apart(() => this.#pools.open<M>(options, this.stats().attached));
+    refuseDeno('a pool');
+    const { attachMax } = this.handle.buffers.sizes;
+    const room = attachMax - this.#expectedThreads();
+    const checked = checkPoolOptions(options, room);
+    if (checked.maxThreads > room) {
+      const text = `a pool must not have more threads than may still attach: ${room} of attachMax`;
+      const sizes = `maxThreads=${checked.maxThreads}, attachMax=${attachMax}`;
+      throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}`);
+    }
+    const onClosed = (): void => void this.#pools.delete(pool);
+    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed));
+    this.#pools.add(pool);
+    return pool;
+  }
+
+  /** How many are attached once every pool is full. A thread that is starting may not be attached yet. */
+  #expectedThreads(): number {
+    let others = this.stats().attached;
+    let most = 0;
+    for (const pool of this.#pools) {
+      others -= pool.stats().threads;
+      most += pool.maxThreads;
+    }
+    return Math.max(1, others) + most;
   }
 
   /**
@@ -88,8 +113,11 @@ export class Tango extends TangoOfLog {
    * for every thread. May be called more than once. Does not block.
    */
   override close(): Promise<void> {
-    if (this.#closing === undefined && this.#pools.isEmpty) return super.close();
-    this.#closing ??= apart(() => this.#pools.close().then(() => super.close()));
+    if (this.#closing === undefined && this.#pools.size === 0) return super.close();
+    this.#closing ??= apart(async () => {
+      await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
+      await super.close();
+    });
     return this.#closing;
   }
 
@@ -266,9 +294,10 @@ export class TangoSnapshot {
 
 /**
  * Opens a log in the memory of this process. The calling thread owns the log and is attached to it. Starts
- * the actor threads, and resolves once they are ready. Rejects with ERR_INVALID_ARGUMENT (naming the
- * option, its value and the valid range), ERR_UNSUPPORTED, ERR_ABORTED; nothing is left behind then. Only
- * operations under way keep the process alive; `close()` frees everything.
+ * the actor threads; over the mailbox link, resolves once they serve. Rejects with ERR_INVALID_ARGUMENT
+ * (naming the option, its value and the valid range), ERR_OUT_OF_MEMORY (naming the option to lower),
+ * ERR_UNSUPPORTED, ERR_ABORTED; nothing is left behind then. Only operations under way keep the process
+ * alive; `close()` frees everything.
  */
 export function open(options: OpenOptions = {}): Promise<Tango> {
   return apart(() => openAs(Tango, options));

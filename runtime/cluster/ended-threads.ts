@@ -13,10 +13,6 @@ import type { ClusterLog } from './etcd/cluster-log.ts';
 /** After the cluster has refused it. */
 const AGAIN_MS = 1000;
 
-export function survivorsIn(text: string): Survivors | undefined {
-  return text === '' ? undefined : (JSON.parse(text) as Survivors);
-}
-
 export class EndedThreads {
   readonly #client: LogClient;
   readonly #openSinceMs: () => number;

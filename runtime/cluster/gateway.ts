@@ -10,6 +10,7 @@ import type { Actor, ActorContext } from '../../actors/actor.ts';
 import type { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
+import { Conditions } from '../../actors/conditions.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../actors/tango-error.ts';
@@ -28,7 +29,7 @@ import { repair } from '../recovery/repair.ts';
 import { Answers, type Asked, askedBy } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { ClusterMembership } from './clustered-log.ts';
-import { EndedThreads, survivorsIn } from './ended-threads.ts';
+import { EndedThreads } from './ended-threads.ts';
 import type { ClusterListener, ClusterLog, OwnBatch } from './etcd/cluster-log.ts';
 import { openClusterLog } from './etcd/etcd-log.ts';
 import { GATEWAY_BEGINS } from './gateway-calls.ts';
@@ -99,15 +100,18 @@ export class Gateway implements Actor, ClusterListener {
   /** The cluster's log is not the one that the gateway before this one has followed. */
   #isAnother = false;
   #end: Error | undefined;
-  /** Called once this process has everything below a position. */
-  #waiting: { readonly position: Position; readonly done: (position: Position) => void }[] = [];
+  /** Calls that wait for the tail to reach a position. */
+  readonly #waiting = new Conditions();
 
-  /** `wake` ends the rest of the thread, and sends what was sent outside of its turns. */
+  /** `wake` wakes the thread, and flushes the messages that were sent between its turns. */
   constructor(client: LogClient, wake: () => void) {
     this.#client = client;
     this.#wake = wake;
     this.#sender = new BatchSender(client, this.#answers, wake);
-    this.#follower = new LogFollower(client, (position, own) => this.#placed(position, own));
+    this.#follower = new LogFollower(client, (position, own) => {
+      if (own !== undefined) this.#sender.arrived(own, position);
+      this.#waiting.look();
+    });
     this.#ended = new EndedThreads(client, () => this.#sender.openSinceMs());
   }
 
@@ -205,7 +209,10 @@ export class Gateway implements Actor, ClusterListener {
     const { processesBefore = 0 } = log.shape;
     const living = new Map<number, Survivors | undefined>();
     for (const [process, said] of alive) {
-      living.set(processAfter(processesBefore, process), survivorsIn(said));
+      living.set(
+        processAfter(processesBefore, process),
+        said === '' ? undefined : JSON.parse(said),
+      );
     }
     this.#client.memory.processes?.setLiving(living);
     this.#ended.heard(alive.get(log.process) ?? '');
@@ -262,18 +269,9 @@ export class Gateway implements Actor, ClusterListener {
     return position;
   }
 
-  #reached(position: Position): Promise<Position> {
-    if (this.#client.tail() >= position) return Promise.resolve(position);
-    return new Promise((done) => this.#waiting.push({ position, done }));
-  }
-
-  #placed(position: Position, own: OwnBatch | undefined): void {
-    if (own !== undefined) this.#sender.arrived(own, position);
-    if (this.#waiting.length === 0) return;
-    const tail = this.#client.tail();
-    const reached = this.#waiting.filter((one) => one.position <= tail);
-    this.#waiting = this.#waiting.filter((one) => one.position > tail);
-    for (const one of reached) one.done(one.position);
+  async #reached(position: Position): Promise<Position> {
+    await this.#waiting.once(() => this.#client.tail() >= position);
+    return position;
   }
 
   #play(): void {

@@ -4,6 +4,7 @@ import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
+import { elementsOf } from '../watching/object-info.ts';
 
 /** What a line says beside `object` and `class`, as values. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -37,11 +38,10 @@ export class LineError extends Error {}
 export interface ViewLines<O> {
   readonly type: ObjectType<O>;
   readonly options?: unknown;
+  /** Default: as `tango.objects()` counts. */
   count?(object: O): number;
   lines(object: O): LineSource;
   fill(object: O, tango: Tango): NewObject;
-  /** The class whose views are filled, if it is another one. */
-  readonly filled?: ObjectType<O>;
 }
 
 /** The lines of a class that is known here. */
@@ -56,14 +56,12 @@ export function linesOf<O>(how: ViewLines<O>): ClassLines {
     },
     async look(at, { name }) {
       const { object, player } = await at.replayed(how.type, name);
-      const { pieces, thaw } = player.freeze();
       let bytes = 0;
-      for (const piece of pieces) bytes += piece.length;
-      for (const _step of thaw?.() ?? []);
-      return { count: how.count?.(object), bytes };
+      for (const piece of player.freeze().pieces) bytes += piece.length;
+      return { count: (how.count ?? elementsOf)(object), bytes };
     },
     async begin(tango, name) {
-      return how.fill(await tango.object(how.filled ?? how.type, name, how.options), tango);
+      return how.fill(await tango.object(how.type, name, how.options), tango);
     },
   };
 }
@@ -90,4 +88,11 @@ export function countOf(fields: Fields, name: string, otherwise?: number): numbe
   const value = fields[name] ?? otherwise;
   if (Number.isSafeInteger(value) && Number(value) >= 0) return value as number;
   throw new LineError(`${JSON.stringify(name)} must be an integer from 0 on`);
+}
+
+/** Not always an integer: pauses may be parts of a millisecond. Throws LineError. */
+export function timeOf(fields: Fields, name: string, otherwise?: number): number {
+  const time = fields[name] ?? otherwise;
+  if (typeof time === 'number' && Number.isFinite(time)) return time;
+  throw new LineError(`"${name}" must be a time in milliseconds since 1970`);
 }

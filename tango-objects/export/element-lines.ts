@@ -1,5 +1,7 @@
 /** Lines of the classes whose elements are changed one by one: maps, sets, lists, queues, single values. */
+import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { ReplicatedMap } from '../replicated-map.ts';
+import { mapped } from '../state-slices.ts';
 import { TangoCounter } from '../tango-counter.ts';
 import { TangoList } from '../tango-list.ts';
 import { TangoLogMap } from '../tango-log-map.ts';
@@ -11,10 +13,10 @@ import { TangoSortedMap } from '../tango-sorted-map.ts';
 import {
   type ClassLines,
   checkFields,
-  type Fields,
   LineError,
   linesOf,
   type NewObject,
+  timeOf,
   type ViewLines,
 } from './class-lines.ts';
 
@@ -35,24 +37,11 @@ export const elementClasses: Readonly<Record<string, ClassLines>> = {
   [TangoMap.typeName]: linesOf(mapLines({ type: TangoMap })),
   [TangoSortedMap.typeName]: linesOf(mapLines({ type: TangoSortedMap })),
   [TangoLogMap.typeName]: linesOf(mapLines({ type: TangoLogMap, options: { values: 'log' } })),
-  [TangoSet.typeName]: linesOf<TangoSet>({
-    type: TangoSet,
-    count: ({ size }) => size,
-    lines: valuesOf,
-    fill: (set) => each((value) => added(set.add(value), 'the set has this value already')),
-  }),
-  [TangoList.typeName]: linesOf<TangoList>({
-    type: TangoList,
-    count: ({ length }) => length,
-    lines: valuesOf,
-    fill: (list) => each((value) => list.append(value)),
-  }),
-  [TangoQueue.typeName]: linesOf<TangoQueue>({
-    type: TangoQueue,
-    count: ({ length }) => length,
-    lines: valuesOf,
-    fill: (queue) => each((value) => queue.push(value)),
-  }),
+  [TangoSet.typeName]: valueLines<TangoSet>(TangoSet, (set, value) =>
+    added(set.add(value), 'the set has this value already'),
+  ),
+  [TangoList.typeName]: valueLines<TangoList>(TangoList, (list, value) => list.append(value)),
+  [TangoQueue.typeName]: valueLines<TangoQueue>(TangoQueue, (queue, value) => queue.push(value)),
 };
 
 type AnyMap = ReplicatedMap<unknown, unknown>;
@@ -60,7 +49,6 @@ type AnyMap = ReplicatedMap<unknown, unknown>;
 function mapLines(which: Pick<ViewLines<AnyMap>, 'type' | 'options'>): ViewLines<AnyMap> {
   return {
     ...which,
-    count: ({ size }) => size,
     *lines(map) {
       for (const [key, value] of map.entries()) {
         const expiresAt = map.expiresAt(key);
@@ -70,21 +58,20 @@ function mapLines(which: Pick<ViewLines<AnyMap>, 'type' | 'options'>): ViewLines
     fill: (map) => ({
       take(fields) {
         checkFields(fields, ['key', 'value'], ['expiresAt']);
-        const { key, value, expiresAt } = fields;
-        if (
-          expiresAt !== undefined &&
-          (typeof expiresAt !== 'number' || !Number.isFinite(expiresAt))
-        ) {
-          throw new LineError('"expiresAt" must be a time in milliseconds since 1970');
-        }
+        const { key, value } = fields;
+        const expiresAt = fields.expiresAt === undefined ? undefined : timeOf(fields, 'expiresAt');
         return added(map.importEntry(key, value, expiresAt), 'the map has this key already');
       },
     }),
   };
 }
 
-function* valuesOf(values: Iterable<unknown>): Iterable<Fields> {
-  for (const value of values) yield { value };
+function valueLines<O extends Iterable<unknown>>(
+  type: ObjectType<O>,
+  add: (object: O, value: unknown) => Promise<unknown>,
+): ClassLines {
+  const lines = (object: O) => mapped(object, (value) => ({ value }));
+  return linesOf({ type, lines, fill: (object) => each((value) => add(object, value)) });
 }
 
 function each(add: (value: unknown) => Promise<unknown>): NewObject {

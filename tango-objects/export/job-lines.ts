@@ -7,16 +7,12 @@
 import { checkJob } from '../jobs/job-options.ts';
 import type { SavedJob } from '../jobs/job-table.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
-import { checkFields, countOf, type Fields, LineError, linesOf } from './class-lines.ts';
+import { checkFields, countOf, type Fields, LineError, linesOf, timeOf } from './class-lines.ts';
 
 const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs'];
 
 export const jobLines = linesOf<TangoJobs>({
   type: TangoJobs,
-  count(jobs) {
-    const { waiting, running, failed } = jobs.stats();
-    return waiting + running + failed;
-  },
   *lines(jobs) {
     for (const job of jobs.saved()) yield fieldsOf(job);
   },
@@ -27,24 +23,11 @@ export const jobLines = linesOf<TangoJobs>({
   }),
 });
 
-/** Without what a job has anyway. */
-function fieldsOf({
-  key,
-  data,
-  terms,
-  dueAt,
-  plannedAt,
-  attempt,
-  ...job
-}: SavedJob<unknown>): Fields {
-  const usual: Fields = { ...checkJob({}).terms, plannedAt: dueAt, attempt: 0 };
-  const others = {
-    ...terms,
-    plannedAt,
-    attempt,
-    error: job.error,
-    failed: job.isFailed || undefined,
-  };
+/** Leaves out the defaults. */
+function fieldsOf(job: SavedJob<unknown>): Fields {
+  const { key, data, terms, dueAt, plannedAt, attempt, error, isFailed } = job;
+  const usual: Fields = { ...checkJob({}).terms, plannedAt: dueAt, attempt: 0, failed: false };
+  const others = { ...terms, plannedAt, attempt, error, failed: isFailed };
   const unusual = Object.entries(others).filter(([name, value]) => value !== usual[name]);
   return { key, data, dueAt, ...Object.fromEntries(unusual) };
 }
@@ -68,11 +51,4 @@ function jobOf(fields: Fields): SavedJob<unknown> {
     error: error as string | undefined,
     isFailed: failed,
   };
-}
-
-/** Not always an integer: pauses may be parts of a millisecond. */
-function timeOf(fields: Fields, name: string, otherwise?: number): number {
-  const time = fields[name] ?? otherwise;
-  if (typeof time === 'number' && Number.isFinite(time)) return time;
-  throw new LineError(`"${name}" must be a time in milliseconds`);
 }

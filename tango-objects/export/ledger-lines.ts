@@ -13,21 +13,7 @@ import {
   type NewObject,
 } from './class-lines.ts';
 
-/** Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one. */
-class NewLedgers extends TangoLedgers {
-  /** Makes empty ledgers that this thread writes: part of the next checkpoint, and in no entry of the log. */
-  begin(created: number, ledgers: readonly number[]): void {
-    this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
-  }
-}
-
-export const ledgerLines = linesOf<TangoLedgers>({
-  type: TangoLedgers,
-  filled: NewLedgers,
-  count: (ledgers) => ledgers.list().length,
-  lines,
-  fill: (ledgers) => filling(ledgers as NewLedgers),
-});
+export const ledgerLines = linesOf({ type: TangoLedgers, lines, fill });
 
 async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   const ledgers = all.list();
@@ -38,7 +24,7 @@ async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   }
 }
 
-function filling(all: NewLedgers): NewObject {
+function fill(all: TangoLedgers): NewObject {
   let isBegun = false;
   return {
     take(fields) {
@@ -60,7 +46,7 @@ function filling(all: NewLedgers): NewObject {
   };
 }
 
-function begin(all: NewLedgers, fields: Fields): void {
+function begin(all: TangoLedgers, fields: Fields): void {
   checkFields(fields, ['created', 'ledgers']);
   const created = countOf(fields, 'created');
   const ledgers = fields.ledgers as readonly number[];
@@ -70,5 +56,6 @@ function begin(all: NewLedgers, fields: Fields): void {
   if (!isOrdered || (ledgers.at(-1) ?? -1) >= created) {
     throw new LineError('"ledgers" must be numbers below "created", in ascending order');
   }
-  all.begin(created, ledgers);
+  // Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one.
+  all.importLedgers(created, ledgers);
 }

@@ -84,7 +84,7 @@ export interface NodeContext {
   readonly position: number;
   stat(path: string): Stat | undefined;
   isEnded(session: SessionId): boolean;
-  /** Reports an event, in order, even if the change is taken back afterwards. */
+  /** Reports an event, in order. */
   happened(type: NodeEventType, path: string): void;
 }
 
@@ -126,13 +126,8 @@ export function ephemeralOf(operation: Operation): CreateOperation | undefined {
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
   if (operation[0] !== MULTI) return isEffect(operation, refusalOf(operation, context));
-  const trial = context.tree.tryOut();
-  try {
-    const result = changeNodes(operation[1], context);
-    return operation[1].some((one) => isEffect(one, result));
-  } finally {
-    trial.undo();
-  }
+  const refusal = firstRefusal(operation[1], context);
+  return operation[1].some((one) => isEffect(one, refusal));
 }
 
 function isEffect([kind]: NodeOperation, result: unknown): boolean {
@@ -144,22 +139,23 @@ export function changeNodes(
   operations: readonly NodeOperation[],
   context: NodeContext,
 ): NodeResult[] | Refusal {
-  const trial = context.tree.tryOut();
-  let isMade = false;
-  try {
-    const results: NodeResult[] = [];
+  const refusal = firstRefusal(operations, context);
+  return refusal ?? operations.map((one) => changeNode(one, context) as NodeResult);
+}
+
+/** Found on trial, since each change sees those before it. */
+function firstRefusal(
+  operations: readonly NodeOperation[],
+  context: NodeContext,
+): Refusal | undefined {
+  const silent = { ...context, stat: () => undefined, happened: () => {} };
+  return context.tree.tried(() => {
     for (const [index, operation] of operations.entries()) {
-      const result = changeNode(operation, context);
+      const result = changeNode(operation, silent);
       if (result instanceof Refusal) return new Refusal(result.code, result.path, index);
-      results.push(result);
     }
-    isMade = true;
-    return results;
-  } finally {
-    // Also if it throws: data that is not in the log yet may fail to be encoded.
-    if (isMade) trial.keep();
-    else trial.undo();
-  }
+    return undefined;
+  });
 }
 
 export function changeNode(operation: NodeOperation, context: NodeContext): NodeResult | Refusal {

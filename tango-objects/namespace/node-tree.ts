@@ -1,8 +1,10 @@
 /** The nodes of a namespace, by path, with changes that can be taken back. */
+import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { GrowingMap } from '../growing-map.ts';
-import { MapCell, type Trial } from '../layered-map.ts';
+import { KeyedMap } from '../keyed-map.ts';
+import { allOf } from '../versioned-entries.ts';
 import { nameOf, parentOf, ROOT } from './node-path.ts';
 
 /** The ephemeralOwner of a node that belongs to no session. */
@@ -47,7 +49,7 @@ type Names = GrowingMap<string, true>;
 
 /** Every operation except all() is O(1); a trial costs as much as is changed. */
 export class NodeTree {
-  readonly #nodes = new MapCell<string, TreeNode>();
+  readonly #nodes = new KeyedMap<string, TreeNode>();
   /** Names of children, by parent. */
   readonly #names = new GrowingMap<string, Names>();
   /** Paths of ephemeral nodes, by owner. */
@@ -57,19 +59,19 @@ export class NodeTree {
   #trials = 0;
 
   constructor() {
-    this.#nodes.map.set(ROOT, newNode(ROOT, undefined, PERSISTENT, 0, 0));
+    this.#nodes.set(ROOT, newNode(ROOT, undefined, PERSISTENT, 0, 0));
   }
 
   get size(): number {
-    return this.#nodes.map.size;
+    return this.#nodes.size;
   }
 
   get(path: string): TreeNode | undefined {
-    return this.#nodes.map.get(path);
+    return this.#nodes.get(path);
   }
 
   has(path: string): boolean {
-    return this.#nodes.map.has(path);
+    return this.#nodes.has(path);
   }
 
   childCount(path: string): number {
@@ -97,9 +99,9 @@ export class NodeTree {
 
   /** undefined: deletes the node. A node that is replaced keeps its owner. */
   put(path: string, node: TreeNode | undefined): void {
-    const before = this.#nodes.map.get(path);
-    if (node === undefined) this.#nodes.map.delete(path);
-    else this.#nodes.map.set(path, node);
+    const before = this.#nodes.get(path);
+    if (node === undefined) this.#nodes.delete(path);
+    else this.#nodes.set(path, node);
     if ((before === undefined) === (node === undefined)) return;
     const owner = (before ?? (node as TreeNode)).owner;
     if (this.#trials > 0) this.#changed.push([path, before !== undefined, owner]);
@@ -107,42 +109,49 @@ export class NodeTree {
   }
 
   /** What follows is on trial; trials end in the opposite order. */
-  tryOut(): Trial {
+  tryOut(): Undo {
     const nodes = this.#nodes.tryOut();
     const first = this.#changed.length;
     this.#trials++;
-    return {
-      keep: () => {
-        nodes.keep();
-        if (--this.#trials === 0) this.#changed.length = 0;
-      },
-      undo: () => {
-        nodes.undo();
-        this.#trials--;
-        const changed = this.#changed.splice(first).reverse();
-        for (const [path, wasThere, owner] of changed) this.#link(path, owner, wasThere);
-      },
+    const undo = (): void => {
+      nodes();
+      this.#trials--;
+      const changed = this.#changed.splice(first).reverse();
+      for (const [path, wasThere, owner] of changed) this.#link(path, owner, wasThere);
     };
+    return nestable(undo, () => {
+      nodes.keep?.();
+      this.#trials--;
+    });
   }
 
-  /** Every node, in the order of creation and so parents first: the same in every thread. */
+  /** Every node as it is now, in the order of creation and so parents first: the same in every thread. */
   all(): Iterable<TreeNode> {
-    return nodesOf(this.#nodes.map);
+    return allOf(this.#nodes.cursor(), ({ value }) => value);
   }
 
-  /** As all(), for the tree as it is now, whatever is changed until thaw(): see MapCell. */
-  freeze(): { readonly nodes: Iterable<TreeNode>; thaw(): Iterable<void> } {
-    const { map, thaw } = this.#nodes.freeze();
-    return { nodes: nodesOf(map), thaw };
+  /** Returns what `change` returns, and takes back what it has changed, even if it throws. */
+  tried<T>(change: () => T): T {
+    const undo = this.tryOut();
+    try {
+      return change();
+    } finally {
+      undo();
+    }
   }
 
   stat(path: string): Stat | undefined {
-    const node = this.#nodes.map.get(path);
+    const node = this.#nodes.get(path);
     if (node === undefined) return undefined;
     const { czxid, mzxid, pzxid, ctime, mtime, version } = node;
     const numChildren = this.childCount(path);
     return {
-      ...{ czxid, mzxid, pzxid, ctime, mtime, version },
+      czxid,
+      mzxid,
+      pzxid,
+      ctime,
+      mtime,
+      version,
       // The children that are missing were deleted.
       cversion: 2 * node.creates - numChildren,
       ephemeralOwner: node.owner,
@@ -157,10 +166,6 @@ export class NodeTree {
   }
 }
 
-function* nodesOf(map: Iterable<[string, TreeNode]>): Iterable<TreeNode> {
-  for (const [, node] of map) yield node;
-}
-
 /** A node created at `position` of the log, and at `time`. */
 export function newNode(
   path: string,
@@ -169,8 +174,8 @@ export function newNode(
   position: number,
   time: number,
 ): TreeNode {
-  const at = { czxid: position, mzxid: position, pzxid: position, ctime: time, mtime: time };
-  return { path, data, owner, ...at, version: 0, creates: 0 };
+  const [czxid, mzxid, pzxid, ctime, mtime] = [position, position, position, time, time];
+  return { path, data, owner, czxid, mzxid, pzxid, ctime, mtime, version: 0, creates: 0 };
 }
 
 function lengthOf(node: TreeNode): number {

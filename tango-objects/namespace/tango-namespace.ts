@@ -5,15 +5,15 @@ import { inTurns } from '../../runtime/log/loop-turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
-import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
+import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
 import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../ended-sessions.ts';
 import { guarded } from '../kept-value.ts';
-import { undoOf } from '../layered-map.ts';
 import type { PlayUntil } from '../played-waits.ts';
+import { frozenState, restoringState } from '../state-slices.ts';
 import {
   type CreateOptions,
   checkBoolean,
@@ -228,6 +228,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return once.catch((error) => inTurns(Promise.reject(error)));
   }
 
+  /** @internal In the next checkpoint, but in no entry: no change could create a node of any version. */
+  importNodes(nodes: readonly TreeNode[]): void {
+    this.restore([[], nodes]);
+  }
+
   /** @internal How many nodes there are, with the root. */
   get nodeCount(): number {
     this.ready();
@@ -265,31 +270,24 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /** Nodes are replaced, never changed. */
   protected freeze(): FrozenState {
-    const { nodes, thaw } = this.#tree.freeze();
-    return { slices: this.#ended.freeze(slicesOf(nodes)), thaw };
+    return frozenState([[...this.#ended.values()]], this.#tree.all());
   }
 
   protected restoring(): Restoring {
     const tree = new NodeTree();
-    let before = tree;
-    return this.#ended.restoring(
-      (nodes) => {
-        for (const node of nodes as TreeNode[]) tree.put(node.path, node);
-      },
-      () => {
-        before = this.#tree;
-        this.#tree = tree;
-      },
-      () => {
-        this.#sessions?.watch(this);
-        if (this.#watches.isEmpty) return;
-        for (const event of differences(before, tree)) this.#watches.tell(event);
-      },
-    );
+    const take = (node: TreeNode): void => tree.put(node.path, node);
+    return restoringState(1, take, (ended: SessionId[]) => {
+      const before = this.#tree;
+      this.#tree = tree;
+      this.#ended.restore(ended);
+      this.#sessions?.watch(this);
+      if (this.#watches.isEmpty) return;
+      for (const event of differences(before, tree)) this.#watches.tell(event);
+    });
   }
 
   protected override tryOut(): Undo {
-    return undoOf(this.#tree.tryOut());
+    return this.#tree.tryOut();
   }
 
   /** @internal */
@@ -341,13 +339,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    */
   #changeInBody<R>(operation: Operation): R {
     for (const key of readBy(operation, (path) => this.#tree.has(path))) this.ready(key);
-    const trial = this.#tree.tryOut();
-    let made: R;
-    try {
-      made = this.#resultOf<R>(this.#make(operation, this.#context()), operation);
-    } finally {
-      trial.undo();
-    }
+    const result = this.#tree.tried(() => this.#make(operation, this.#context()));
+    const made = this.#resultOf<R>(result, operation);
     this.writeSync(operation, touchedBy(operation));
     return made;
   }

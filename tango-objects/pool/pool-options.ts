@@ -10,7 +10,6 @@ import {
   type WorkerOptions,
 } from 'node:worker_threads';
 import { checkInteger, checkKeys, invalid } from '../../runtime/log/arguments.ts';
-import type { PoolSizes, ThreadOptions } from './task-call.ts';
 
 export const POOL_THREADS_MAX = 1024;
 const IDLE_MS_DEFAULT = 10_000;
@@ -61,10 +60,8 @@ export interface PoolCloseOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-export interface CheckedPool extends PoolSizes {
-  readonly module: string;
-  readonly maxQueue: number;
-}
+type Env = NonNullable<PoolOptions['env']>;
+export type CheckedPool = Readonly<ReturnType<typeof checkPoolOptions>>;
 
 const KEYS = [
   'module',
@@ -78,7 +75,7 @@ const KEYS = [
 ];
 
 /** `room`: how many threads may still attach, for the default of maxThreads. */
-export function checkPoolOptions(options: PoolOptions, room: number): CheckedPool {
+export function checkPoolOptions(options: PoolOptions, room: number) {
   checkKeys('pool', options, KEYS);
   const cores = Math.max(1, Math.min(availableParallelism(), room));
   const {
@@ -98,7 +95,9 @@ export function checkPoolOptions(options: PoolOptions, room: number): CheckedPoo
   checkInteger('maxQueue', maxQueue, 0, WAITING_MAX);
   checkInteger('idleTimeoutMs', idleTimeoutMs, 0, IDLE_MS_MAX);
   checkLimits(resourceLimits);
-  const worker: ThreadOptions = { resourceLimits };
+  const worker: { resourceLimits: ResourceLimits; execArgv?: string[]; env?: Env } = {
+    resourceLimits,
+  };
   if (execArgv !== undefined) worker.execArgv = checkExecArgv(execArgv);
   if (env !== undefined) worker.env = checkEnv(env);
   const module = checkModule(options.module);
@@ -113,14 +112,14 @@ function checkExecArgv(execArgv: readonly string[]): string[] {
 }
 
 /** The message leaves out the values, which may be secrets. */
-function checkEnv(env: NonNullable<PoolOptions['env']>): NonNullable<PoolOptions['env']> {
+function checkEnv(env: Env): Env {
   const why = env === null ? 'it is null' : whyRefused({ env });
   if (why !== undefined) throw invalid('env', typeof env, `an object of strings (${why})`);
   return env === SHARE_ENV ? env : { ...env };
 }
 
 /**
- * What Node has against such threads; undefined: nothing. No thread is started: data that cannot be cloned
+ * Why Node refuses such threads; undefined: it does not. No thread is started: data that cannot be cloned
  * fails BEFORE that, but after the options were checked.
  */
 function whyRefused(options: WorkerOptions): string | undefined {
@@ -156,19 +155,4 @@ function checkModule(module: unknown): string {
     if (URL.canParse(module)) return module;
   }
   throw invalid('module', module, 'a URL or an absolute path');
-}
-
-/** Checks the options except the signal, and returns the transferList. */
-export function checkTaskOptions(options: TaskOptions): readonly TransferListItem[] {
-  checkKeys('run', options, ['signal', 'transferList']);
-  const { transferList = [] } = options;
-  if (!Array.isArray(transferList)) throw invalid('transferList', transferList, 'an array');
-  return transferList;
-}
-
-export function checkCloseOptions(options: PoolCloseOptions): void {
-  checkKeys('close', options, ['drain', 'timeoutMs']);
-  const { drain, timeoutMs } = options;
-  if (drain !== undefined && typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
-  if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
 }

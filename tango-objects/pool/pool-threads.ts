@@ -1,19 +1,15 @@
 /** The threads of a pool. piscina starts and ends them, and each runs one task at a time. */
 import type { TransferListItem } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { Conditions } from '../../actors/conditions.ts';
 import { requirePackage, threadEntry } from '../../actors/start-thread.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { abortedError, invalid } from '../../runtime/log/arguments.ts';
-import { apart, queueMicrotask, unheldDelay } from '../../shared-memory/real-time.ts';
-import { Conditions } from './conditions.ts';
-import type {
-  LoadedMessage,
-  PoolSizes,
-  PoolThreadData,
-  TaskCall,
-  TaskOutcome,
-} from './task-call.ts';
+import type { TangoHandle } from '../../runtime/tango-handle.ts';
+import { apart, queueMicrotask } from '../../shared-memory/real-time.ts';
+import type { CheckedPool } from './pool-options.ts';
+import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
 /** A module that has not loaded by then may never do so. */
 const LOAD_MS_MAX = 10_000;
@@ -37,15 +33,16 @@ export class PoolThreads {
   readonly #ending = new Set<Promise<void>>();
   /** Tasks under way. */
   readonly #tasks = new Map<AbortController, Placed>();
-  #exits = 0;
+  /** How many threads ended by themselves. */
+  exits = 0;
   /** Why the last thread that failed to get ready did so. */
   #lastError: unknown;
   #ended: Promise<void> | undefined;
 
-  constructor(data: PoolThreadData, sizes: PoolSizes) {
+  constructor(handle: TangoHandle, options: CheckedPool) {
     // Loaded only now: most threads that attach to a log have no pool, and do not need it.
     const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
-    const { minThreads, maxThreads, idleTimeoutMs, worker } = sizes;
+    const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
     this.#placedSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({
       // `.cts` in source, `.cjs` in dist.
@@ -54,7 +51,7 @@ export class PoolThreads {
       maxThreads,
       idleTimeout: idleTimeoutMs,
       ...worker,
-      workerData: data,
+      workerData: { handle, module } satisfies PoolThreadData,
       loadBalancer: this.#balancer,
       // A thread that waited for its next task in Atomics.wait would be unavailable to the log.
       atomics: 'async',
@@ -65,7 +62,7 @@ export class PoolThreads {
     this.#piscina.on('workerDestroy', ({ id }: { id: number }) => this.#onEnding(id));
     // The error of a thread without a task, caused by something that an earlier one left behind.
     this.#piscina.on('error', (error: unknown) => {
-      this.#exits++;
+      this.exits++;
       if (this.#isDeserted) this.#lastError = error;
       else process.emitWarning(`a thread of a pool has exited: ${error}`, 'TangoPoolWarning');
     });
@@ -74,11 +71,6 @@ export class PoolThreads {
   /** How many threads there are, including those that are starting. */
   get count(): number {
     return this.#piscina.threads.length;
-  }
-
-  /** How many threads ended by themselves. */
-  get exits(): number {
-    return this.#exits;
   }
 
   /**
@@ -120,7 +112,7 @@ export class PoolThreads {
     await Promise.all(this.#ending);
     if (isStop(cause, stop)) return stop.reason;
     if (this.#ended !== undefined) return closedError();
-    this.#exits++;
+    this.exits++;
     const text = `the thread exited in the middle of a task: task=${call.task}`;
     // Of an uncaught error Node passes on the properties, but not the class.
     const isOurs = cause instanceof Error && cause.name === 'TangoError';
@@ -191,14 +183,8 @@ export class PoolThreads {
    * Resolves to true once those of the `threads` that still exist have loaded, or to false if that takes
    * too long. If a thread is ended while it loads ES modules, the files that it has open stay open.
    */
-  async #onceLoaded(threads: () => readonly number[]): Promise<boolean> {
-    if (!threads().some(this.#isLoading)) return true;
-    const settled = new AbortController();
-    const late = unheldDelay(LOAD_MS_MAX, settled.signal).then(() => false);
-    const loaded = this.#conditions.once(() => !threads().some(this.#isLoading));
-    const isLoaded = await Promise.race([loaded.then(() => true), late]);
-    settled.abort();
-    return isLoaded;
+  #onceLoaded(threads: () => readonly number[]): Promise<boolean> {
+    return this.#conditions.once(() => !threads().some(this.#isLoading), LOAD_MS_MAX, false);
   }
 
   /** piscina does not start another thread for tasks whose thread dies before it is ready. */

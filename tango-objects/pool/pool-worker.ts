@@ -17,17 +17,13 @@ const { handle, module } = workerData as PoolThreadData;
 /** Lasts as long as its thread: the next task needs it, too. */
 class TaskTango extends Tango {
   override async close(): Promise<void> {
-    if (this.#isClosed()) return super.close();
-    throw new TangoError('ERR_UNSUPPORTED', 'a task must not close the log of its thread');
-  }
-
-  /** Whether its owner has closed the log. */
-  #isClosed(): boolean {
     try {
-      return this.log.tailSync() < 0;
+      this.log.tailSync();
     } catch {
-      return true;
+      // The owner has closed the log.
+      return super.close();
     }
+    throw new TangoError('ERR_UNSUPPORTED', 'a task must not close the log of its thread');
   }
 }
 

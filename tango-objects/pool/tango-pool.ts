@@ -1,17 +1,15 @@
 /** A pool of threads that are attached to a log and run the tasks of a module. */
-
+import { Conditions } from '../../actors/conditions.ts';
 import { TangoError, withCaller } from '../../actors/tango-error.ts';
-import { checkInteger, checkSignal, invalid } from '../../runtime/log/arguments.ts';
+import { checkInteger, checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
 import { takeTurns } from '../../runtime/log/loop-turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitingLine } from '../waiting-line.ts';
-import { Conditions } from './conditions.ts';
 import {
   type CheckedPool,
-  checkCloseOptions,
-  checkTaskOptions,
+  CLOSE_MS_MAX,
   type PoolCloseOptions,
   type TaskOptions,
 } from './pool-options.ts';
@@ -71,8 +69,8 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   /** @internal Use `tango.pool()`. `onClosed` is called when its last thread has ended. */
   constructor(handle: TangoHandle, options: CheckedPool, onClosed: () => void) {
-    const { module, maxThreads, maxQueue } = options;
-    this.#threads = new PoolThreads({ handle, module }, options);
+    const { maxThreads, maxQueue } = options;
+    this.#threads = new PoolThreads(handle, options);
     this.#line = new WaitingLine(maxThreads);
     this.#maxQueue = maxQueue;
     this.#onClosed = onClosed;
@@ -100,7 +98,9 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   ): Promise<TaskResult<M, K>> {
     const [input, options = {}] = rest as [input?: unknown, options?: TaskOptions];
     if (typeof task !== 'string') throw invalid('task', task, 'a string');
-    const transferList = checkTaskOptions(options);
+    checkKeys('run', options, ['signal', 'transferList']);
+    const { transferList = [] } = options;
+    if (!Array.isArray(transferList)) throw invalid('transferList', transferList, 'an array');
     const signal = checkSignal(options.signal);
     if (this.#closing !== undefined) throw closedError();
     const began = performance.now();
@@ -153,8 +153,10 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * first one.
    */
   async close(options: PoolCloseOptions = {}): Promise<void> {
-    checkCloseOptions(options);
+    checkKeys('close', options, ['drain', 'timeoutMs']);
     const { drain = true, timeoutMs } = options;
+    if (typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
+    if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
     this.#closing ??= apart(() => this.#close());
     if (!drain || timeoutMs === 0) this.#stop();
     else if (timeoutMs !== undefined) {

@@ -1,5 +1,4 @@
 /** What the pool and its threads say to each other: each side imports this file, and not the other side. */
-import type { ResourceLimits, SHARE_ENV } from 'node:worker_threads';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import type { PlainError } from './task-error.ts';
 
@@ -25,18 +24,3 @@ export interface TaskCall {
 export type TaskOutcome =
   | { readonly value: unknown; readonly ms: number }
   | { readonly error: PlainError; readonly ms: number };
-
-/** As Node's Worker gets it. */
-export interface ThreadOptions {
-  readonly resourceLimits: ResourceLimits;
-  execArgv?: string[];
-  env?: NodeJS.Dict<string> | typeof SHARE_ENV;
-}
-
-/** How many threads there are, and when they end. */
-export interface PoolSizes {
-  readonly minThreads: number;
-  readonly maxThreads: number;
-  readonly idleTimeoutMs: number;
-  readonly worker: ThreadOptions;
-}

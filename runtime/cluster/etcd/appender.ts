@@ -14,11 +14,10 @@ import type { Position } from '../../log/log-entry.ts';
 import { keysNow, type Mark } from './catch-up.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
-import { EtcdFailure } from './etcd-failure.ts';
+import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';
-import type { Follower } from './follower.ts';
+import type { Follower, OwnAppend } from './follower.ts';
 import { type Membership, randomNumber } from './membership.ts';
-import { lapsedFailure, OwnAppend } from './own-batches.ts';
 
 interface Sent {
   /** If the batch is in the log, or has been, it came before this. */
@@ -44,16 +43,22 @@ export class Appender {
   /** Rejects with an EtcdFailure, whose outcome is that of the append. */
   append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
     const key = this.#client.keys.batch(this.#life, ++this.#number, entries, bytes.length);
-    const append = new OwnAppend(own);
-    this.#follower.own.add(key, append);
-    this.#carry(key, bytes, append).catch((error: Error) => {
-      if (append.isOver) return;
-      const isKnown = error instanceof EtcdFailure;
-      const failure = isKnown ? error : new EtcdFailure('unsent', error.message, error);
-      if (failure.outcome !== 'unknown') this.#follower.own.take(key);
-      append.failed(failure);
+    return new Promise((resolve, reject) => {
+      const end = (result: Position | EtcdFailure): void => {
+        append.isOver = true;
+        if (typeof result === 'number') resolve(result);
+        else reject(result);
+      };
+      const append = { own, end, isOver: false, mayBePassed: false };
+      this.#follower.expected.set(key, append);
+      this.#carry(key, bytes, append).catch((error: Error) => {
+        if (append.isOver) return;
+        const isKnown = error instanceof EtcdFailure;
+        const failure = isKnown ? error : new EtcdFailure('unsent', error.message, error);
+        if (failure.outcome !== 'unknown') this.#follower.expected.delete(key);
+        end(failure);
+      });
     });
-    return append.position;
   }
 
   /** Sends the batch until this process has seen it in the log. */
@@ -74,7 +79,7 @@ export class Appender {
       if (append.isOver) return;
       if (life !== since) {
         this.#membership.ended(since);
-        throw lapsedFailure(append);
+        throw lapsedFailure(append.mayBePassed);
       }
       if (append.mayBePassed) {
         throw new EtcdFailure('unknown', 'the log was trimmed while this process was cut off');

@@ -15,7 +15,7 @@ const ANSWER_BYTES = 4 * 1024 * 1024;
 /** and so many groups ahead. */
 const AHEAD = 2;
 
-type Found = Message<typeof KEY_VALUE>;
+export type Found = Message<typeof KEY_VALUE>;
 
 export interface KnownBase extends Base {
   readonly modRevision: number;

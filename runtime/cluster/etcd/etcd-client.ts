@@ -1,5 +1,6 @@
 /** Asks one endpoint after the other: so a call may take effect twice, or after it has failed. */
-import { clearTimeout, monotonicMs, setTimeout } from '../../../shared-memory/real-time.ts';
+import { Conditions } from '../../../actors/conditions.ts';
+import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { AUTHENTICATE, type Method, TXN } from './etcd-messages.ts';
 import type { CheckedEtcdOptions, Endpoint } from './etcd-options.ts';
@@ -34,7 +35,7 @@ export class EtcdClient {
   readonly #options: CheckedEtcdOptions;
   readonly #connections = new Map<Endpoint, GrpcConnection>();
   readonly #failedMs = new Map<Endpoint, number>();
-  readonly #closing = new Set<() => void>();
+  readonly #closing = new Conditions();
   #endpoint: Endpoint;
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
@@ -94,7 +95,7 @@ export class EtcdClient {
     return { succeeded, revision: header?.revision ?? 0, found };
   }
 
-  /** A call that sends one message and is told many, by the member that answers at present. */
+  /** A call that sends one message and receives many, by the member that answers at present. */
   async open<Request extends Fields>(
     method: Method<Request, Fields>,
     request: MessageGiven<Request>,
@@ -128,23 +129,15 @@ export class EtcdClient {
     this.#token = undefined;
   }
 
-  pause(ms: number, isHeld: boolean): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        clearTimeout(timer);
-        this.#closing.delete(done);
-        resolve();
-      };
-      const timer = setTimeout(done, this.#isClosed ? 0 : ms);
-      if (!isHeld) timer.unref();
-      this.#closing.add(done);
-    });
+  /** Ends early when the client is closed. */
+  pause(ms: number, isHeld: boolean): Promise<unknown> {
+    return this.#closing.once(() => this.#isClosed, ms, isHeld);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections.values()) connection.close();
-    for (const done of this.#closing) done();
+    this.#closing.look();
   }
 
   /** Each endpoint has one try before the first pause. */

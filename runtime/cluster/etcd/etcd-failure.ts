@@ -17,6 +17,7 @@ export class EtcdFailure extends Error {
   override readonly name = 'EtcdFailure';
   readonly outcome: Outcome;
   readonly status: number;
+  readonly #verdict = verdictOn(this.message);
 
   constructor(outcome: Outcome, message: string, cause?: unknown, status = Status.UNAVAILABLE) {
     super(message, cause === undefined ? undefined : { cause });
@@ -81,10 +82,6 @@ export class EtcdFailure extends Error {
     }
     const what = outcome === 'unsent' ? 'etcd cannot be reached' : 'etcd has refused';
     return new TangoError('ERR_CLUSTER', `${what}: ${message}`, { cause });
-  }
-
-  get #verdict(): Verdict | undefined {
-    return verdictOn(this.message);
   }
 }
 
@@ -155,4 +152,11 @@ function verdictOn(text: string): Verdict | undefined {
   // From the gRPC library, before etcd sees the request. It ends in two sizes.
   if (text.startsWith('grpc: received message larger than max')) return 'refused';
   return VERDICTS.get(text);
+}
+
+/** `mayBeMade`: the change may have taken effect before the process's lease ended. */
+export function lapsedFailure(mayBeMade: boolean): EtcdFailure {
+  const text = 'the other processes have taken this one for dead, since etcd had not heard of it';
+  const cause = new TangoError('ERR_SESSION_EXPIRED', text);
+  return new EtcdFailure(mayBeMade ? 'unknown' : 'refused', text, cause);
 }

@@ -12,9 +12,9 @@ import type {
 } from './cluster-log.ts';
 import { CopiedLog } from './copied-log.ts';
 import { EtcdClient } from './etcd-client.ts';
-import { EtcdFailure } from './etcd-failure.ts';
+import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
-import { Follower, type FollowListener } from './follower.ts';
+import { Follower } from './follower.ts';
 import { Membership, takeNumber } from './membership.ts';
 import { checkVersion, enterPrefix, readShape } from './prefix.ts';
 import { SharedRead } from './shared-read.ts';
@@ -90,12 +90,10 @@ export function copyLog(
 /** `use` closes the client when it is done with it; if `use` fails, it is closed here. */
 async function withClient<T>(etcd: EtcdOptions, use: (one: EtcdClient) => Promise<T>): Promise<T> {
   const client = new EtcdClient(checkEtcdOptions(etcd));
-  try {
-    return await orTangoError(use(client));
-  } catch (error) {
+  return use(client).catch((error: unknown) => {
     client.close();
-    throw error;
-  }
+    return rethrow(error);
+  });
 }
 
 class EtcdLog implements ClusterLog {
@@ -116,7 +114,10 @@ class EtcdLog implements ClusterLog {
     this.process = membership.process;
     this.#client = client;
     this.#membership = membership;
-    this.#follower = new Follower(client);
+    this.#follower = new Follower(client, {
+      saw: (alive, revision) => membership.saw(alive, revision),
+      ended: () => void this.close(),
+    });
     this.#appender = new Appender(client, this.#follower, membership);
     this.#trimmer = new Trimmer(client, this.#follower);
     this.#marks = new SharedRead(() => this.#follower.readMark({}), client.timeoutMs);
@@ -130,42 +131,27 @@ class EtcdLog implements ClusterLog {
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },
       lapsed: () => {
-        this.#follower.own.lapsed();
+        // All that the process had appended has arrived, so the rest never will.
+        const { expected } = this.#follower;
+        for (const append of expected.values()) append.end(lapsedFailure(append.mayBePassed));
+        expected.clear();
         listener.lapsed();
       },
     });
-    const followed: FollowListener = {
-      batch: (...batch) => listener.batch(...batch),
-      ready: async () => listener.ready?.(),
-      trimmed: (position) => listener.trimmed(position),
-      passed: (position) => listener.passed(position),
-      processes: (alive, revision) => {
-        listener.processes(alive);
-        this.#membership.saw(alive, revision);
-      },
-      ended: (error) => {
-        void this.close();
-        listener.ended(error);
-      },
-    };
-    this.#follower.start(followed, from);
+    this.#follower.start(listener, from);
     return this.sync();
   }
 
-  async append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
-    this.#checkOpen();
-    const append = this.#appender.append(entries, bytes, own);
-    this.#appends.add(append);
-    try {
-      return await orTangoError(append);
-    } finally {
-      this.#appends.delete(append);
-    }
+  append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
+    return this.#call(() => {
+      const append = this.#appender.append(entries, bytes, own);
+      this.#appends.add(append);
+      return append.finally(() => this.#appends.delete(append));
+    });
   }
 
   async sync(): Promise<Position> {
-    this.#checkOpen();
-    await orTangoError(this.#marks.read().then((mark) => this.#reach(mark)));
+    await this.#call(async () => this.#reach(await this.#marks.read()));
     return this.#follower.position;
   }
 
@@ -181,14 +167,12 @@ class EtcdLog implements ClusterLog {
     }
   }
 
-  async say(text: string): Promise<void> {
-    this.#checkOpen();
-    await orTangoError(this.#membership.say(text));
+  say(text: string): Promise<void> {
+    return this.#call(() => this.#membership.say(text));
   }
 
-  async trim(position: Position): Promise<void> {
-    this.#checkOpen();
-    await orTangoError(this.#trimmer.trim(position));
+  trim(position: Position): Promise<void> {
+    return this.#call(() => this.#trimmer.trim(position));
   }
 
   close(): Promise<void> {
@@ -203,8 +187,8 @@ class EtcdLog implements ClusterLog {
     this.#client.close();
   }
 
-  #checkOpen(): void {
-    if (this.#closing !== undefined) throw closedError();
+  #call<T>(call: () => Promise<T>): Promise<T> {
+    return this.#closing === undefined ? call().catch(rethrow) : Promise.reject(closedError());
   }
 }
 
@@ -212,10 +196,6 @@ function closedError(): TangoError {
   return new TangoError('ERR_CLOSED', 'the log is closed');
 }
 
-async function orTangoError<T>(result: Promise<T>): Promise<T> {
-  try {
-    return await result;
-  } catch (error) {
-    throw error instanceof EtcdFailure ? error.toTangoError() : error;
-  }
+function rethrow(error: unknown): never {
+  throw error instanceof EtcdFailure ? error.toTangoError() : error;
 }

@@ -7,11 +7,13 @@
  * wrong. So each append also puts the key `head`, whose version thereby counts the batches, and a follower
  * sees whether it has them all.
  */
+import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { monotonicMs, unheldDelay } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import {
   baseOf,
+  type Found,
   goesOnFrom,
   type KeptBatch,
   type KnownBase,
@@ -21,14 +23,13 @@ import {
   readContents,
   readMark,
 } from './catch-up.ts';
-import type { ClusterListener } from './cluster-log.ts';
+import type { ClusterListener, OwnBatch } from './cluster-log.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
-import { type Comparison, Target } from './etcd-messages.ts';
+import { type Comparison, EventType, Target, WATCH_KEYS } from './etcd-messages.ts';
+import type { GrpcStream } from './grpc-connection.ts';
 import { type BatchName, FIRST_BASE } from './log-keys.ts';
-import { OwnBatches } from './own-batches.ts';
-import { Waiters } from './waiters.ts';
-import { type FoundKey, Watch } from './watch.ts';
+import { decode } from './protobuf.ts';
 
 export interface Place {
   readonly revision: number;
@@ -38,10 +39,21 @@ export interface Place {
   readonly number: number;
 }
 
-/** `revision`: at which these processes lived. */
-export type FollowListener = Omit<ClusterListener, 'livesUntil' | 'lapsed' | 'processes'> & {
-  processes(alive: ReadonlyMap<number, string>, revision: number): void;
-};
+/** A batch that this process appends, and has not seen in the log yet. */
+export interface OwnAppend {
+  readonly own: OwnBatch;
+  /** The caller knows how it ended. After a failure the batch may still come. */
+  isOver: boolean;
+  /** Batches were trimmed that this process has not seen: this may be one of them. */
+  mayBePassed: boolean;
+  end(result: Position | EtcdFailure): void;
+}
+
+/** What the log itself has to know. `revision`: at which these processes were alive. */
+interface Observer {
+  saw(alive: ReadonlyMap<number, string>, revision: number): void;
+  ended(): void;
+}
 
 /** Etcd has what a caller waits for, and nothing comes for so long: another member may do better. */
 const STALL_MS = 500;
@@ -56,29 +68,31 @@ class Missed extends Error {}
 
 export class Follower {
   places = new Map<string, Place>();
-  readonly own = new OwnBatches();
+  /** By key. */
+  readonly expected = new Map<string, OwnAppend>();
   readonly #client: EtcdClient;
-  readonly #waiters = new Waiters(
-    () => new EtcdFailure('unknown', 'etcd has it, but it has not come back in time'),
-  );
+  readonly #waiters = new Conditions();
+  readonly #observer: Observer | undefined;
   readonly #stopping = new AbortController();
-  #listener!: FollowListener;
+  #listener!: ClusterListener;
   /** The listener has every batch that ends there or below. */
   #from: Position = 0;
-  /** What was told, or passed. */
+  /** What the listener has got, or has skipped. */
   #past: Past = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
   /** What `head` says about the batch that comes with it. */
   #announced = { revision: 0, number: 0 };
   #alive: ReadonlyMap<number, string> | undefined;
   #heardMs = 0;
-  #watch: Watch | undefined;
+  /** Set while there is a watch. `isSilent`: its member should have sent something, and is avoided. */
+  #endWatch: ((isSilent?: boolean) => void) | undefined;
   #looksForStall = false;
 
-  constructor(client: EtcdClient) {
+  constructor(client: EtcdClient, observer?: Observer) {
+    this.#observer = observer;
     this.#client = client;
   }
 
-  /** One past the last entry that was told. */
+  /** One past the last entry that the listener has got. */
   get position(): Position {
     return this.#past.position;
   }
@@ -112,7 +126,7 @@ export class Follower {
   }
 
   /** `from`: as ClusterLog.follow has it. */
-  start(listener: FollowListener, from: Position = 0): void {
+  start(listener: ClusterListener, from: Position = 0): void {
     this.#listener = listener;
     this.#from = from;
     void this.#run();
@@ -120,10 +134,11 @@ export class Follower {
   }
 
   /** Resolves once all up to the mark was told. By count: a watch may skip batches and go on. */
-  reach(mark: Mark, timeoutMs: number, isHeld = true): Promise<void> {
-    const reached = this.#waiters.wait(() => this.#has(mark), timeoutMs, isHeld);
+  async reach(mark: Mark, timeoutMs: number, isHeld = true): Promise<void> {
+    const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
     if (!this.#looksForStall) void this.#lookForStall();
-    return reached;
+    if (await reached) return;
+    throw new EtcdFailure('unknown', 'etcd has it, but it has not come back in time');
   }
 
   /**
@@ -135,14 +150,14 @@ export class Follower {
   appended(key: string, revision: number, number: number, bytes: Uint8Array): void {
     const batch = this.#client.keys.batchOf(key);
     const isNext = number === this.#past.batches + 1;
-    if (batch === undefined || this.#watch === undefined || !isNext) return;
+    if (batch === undefined || this.#endWatch === undefined || !isNext) return;
     this.#tell(batch, revision, bytes);
   }
 
-  /** Nothing is told any more; waiting calls reject with `error`. */
+  /** The listener gets nothing more; waiting calls reject with `error`. */
   stop(error: Error): void {
     this.#stopping.abort();
-    this.#watch?.end();
+    this.#endWatch?.();
     this.#waiters.fail(error);
   }
 
@@ -211,16 +226,54 @@ export class Follower {
     }
   }
 
-  async #follow(startRevision: number): Promise<void> {
-    this.#watch = new Watch(this.#client, startRevision, (...event) => this.#hear(...event));
-    try {
-      await this.#watch.ended;
-    } finally {
-      this.#watch = undefined;
+  /** Watches the log's keys. Rejects unless the watch was ended here. */
+  #follow(startRevision: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let stream: GrpcStream | undefined;
+      let isOver = false;
+      const end = (error?: unknown): void => {
+        stream?.cancel();
+        if (isOver) return;
+        isOver = true;
+        this.#endWatch = undefined;
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      this.#endWatch = (isSilent) => {
+        if (isSilent && stream !== undefined) this.#client.avoid(stream.endpoint);
+        end();
+      };
+      const message = (bytes: Buffer): void => {
+        try {
+          if (!isOver) this.#hearAll(bytes, startRevision);
+        } catch (error) {
+          end(error);
+        }
+      };
+      const ended = (failure = new EtcdFailure('unknown', 'the watch has ended')) => end(failure);
+      // Without fragments, a thousand batches may come in one message.
+      const create = { ...this.#client.keys.followed, startRevision, fragment: true };
+      void this.#client.open(WATCH_KEYS, { create }, { message, ended }).then((opened) => {
+        stream = opened;
+        if (isOver) end();
+      });
+    });
+  }
+
+  #hearAll(bytes: Buffer, startRevision: number): void {
+    const { canceled, cancelReason, events } = decode(WATCH_KEYS.answer, bytes);
+    if (canceled) {
+      // Etcd treats a token that has expired as a user without rights.
+      this.#client.forgetToken();
+      throw new EtcdFailure('refused', `watch cancelled: ${cancelReason}`);
+    }
+    for (const { type, kv } of events) {
+      // A member that is behind may send earlier events.
+      if (kv && kv.modRevision >= startRevision) this.#hear(kv, type === EventType.DELETE);
     }
   }
 
-  #hear(found: FoundKey, isDeleted: boolean): void {
+  #hear(found: Found, isDeleted: boolean): void {
     this.#heardMs = monotonicMs();
     const { key, modRevision } = found;
     const { keys } = this.#client;
@@ -249,9 +302,10 @@ export class Follower {
     const position = this.#past.position;
     this.#count(batch, revision);
     this.#heardMs = monotonicMs();
-    const append = this.own.take(batch.key);
+    const append = this.expected.get(batch.key);
+    this.expected.delete(batch.key);
     this.#listener.batch(position, batch.entries, bytes, append?.own);
-    append?.told(position);
+    append?.end(position);
     this.#waiters.look();
   }
 
@@ -267,7 +321,9 @@ export class Follower {
     this.#alive = alive;
     const isSame =
       known?.size === alive.size && [...alive].every(([one, said]) => known.get(one) === said);
-    if (!isSame) this.#listener.processes(alive, revision);
+    if (isSame) return;
+    this.#listener.processes(alive);
+    this.#observer?.saw(alive, revision);
   }
 
   /** `mayPass`: what was trimmed unseen cannot be read any more. */
@@ -282,14 +338,17 @@ export class Follower {
     // A log may also begin above 0 without any batch before.
     const isUnseen = base.batches > this.#past.batches || base.position > this.#past.position;
     if (isUnseen && !mayPass) throw new Missed();
+    for (const [key, append] of this.expected) {
+      append.mayBePassed ||= isUnseen;
+      // An append that has failed required the old base, so its batch cannot come any more.
+      if (append.isOver) this.expected.delete(key);
+    }
     if (isUnseen) {
       const { position, batches, revision } = base;
       this.#past = { base, batches, position, key: undefined, revision };
-      this.own.passed();
       this.#listener.passed(base.position);
     } else {
       this.#past = { ...this.#past, base };
-      this.own.rebased();
       if (base.batches > known.batches) this.#listener.trimmed(base.position);
     }
     this.#waiters.look();
@@ -301,15 +360,16 @@ export class Follower {
 
   #end(error: TangoError): void {
     this.stop(error);
+    this.#observer?.ended();
     this.#listener.ended(error);
   }
 
   async #lookForStall(): Promise<void> {
     this.#looksForStall = true;
-    while (this.#waiters.areThere) {
+    while (this.#waiters.isWaitedFor) {
       await unheldDelay(STALL_MS, this.#stopping.signal);
       const isSilent = monotonicMs() - this.#heardMs >= STALL_MS;
-      if (this.#waiters.areThere && isSilent) this.#watch?.end(true);
+      if (this.#waiters.isWaitedFor && isSilent) this.#endWatch?.(true);
     }
     this.#looksForStall = false;
   }
@@ -319,10 +379,10 @@ export class Follower {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       await unheldDelay(QUIET_MS, signal);
-      if (this.#watch === undefined || monotonicMs() - this.#heardMs < QUIET_MS) continue;
+      if (this.#endWatch === undefined || monotonicMs() - this.#heardMs < QUIET_MS) continue;
       const mark = await this.readMark({ isHeld: false }).catch(() => undefined);
       await unheldDelay(STALL_MS, signal);
-      if (mark !== undefined && !this.#has(mark)) this.#watch?.end(true);
+      if (mark !== undefined && !this.#has(mark)) this.#endWatch?.(true);
     }
   }
 }

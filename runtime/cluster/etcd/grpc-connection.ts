@@ -6,6 +6,7 @@
  * watch is a call without end.)
  */
 import * as http2 from 'node:http2';
+import querystring from 'node:querystring';
 import { clearTimeout, monotonicMs, setTimeout } from '../../../shared-memory/real-time.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import type { Endpoint } from './etcd-options.ts';
@@ -23,10 +24,16 @@ export interface CallOptions {
   readonly timeoutMs: number;
 }
 
-/** Told in order; `ended` once, and nothing after it. */
+/** Called in order; `ended` once, and nothing after it. */
 export interface StreamListener {
   message(bytes: Buffer): void;
   ended(failure: EtcdFailure | undefined): void;
+}
+
+export interface GrpcStream {
+  readonly endpoint: Endpoint;
+  /** The listener hears nothing more. */
+  cancel(): void;
 }
 
 export class GrpcConnection {
@@ -52,7 +59,7 @@ export class GrpcConnection {
     this.#session.on('goaway', () => this.#session.close());
     this.#ready = new Promise((resolve, reject) => {
       this.#session.once('connect', () => {
-        // It is told late, and may have been closed by then.
+        // The event comes late: the session may have been closed by then.
         if (!this.isClosed) this.#session.setLocalWindowSize(WINDOW_BYTES);
         resolve();
       });
@@ -97,7 +104,7 @@ export class GrpcConnection {
     });
   }
 
-  /** A call that sends one message and is told many. Rejects if it was not sent. */
+  /** A call that sends one message and receives many. Rejects if it was not sent. */
   async open(
     path: string,
     request: Buffer,
@@ -135,9 +142,11 @@ export class GrpcConnection {
       head.writeUInt32BE(request.length, 1);
       stream.write(Buffer.concat([head, request]));
       if (isLast) stream.end();
-      return new GrpcStream(this.endpoint, stream, listener, () => {
+      const heard = (): void => {
         this.#silentSinceMs = undefined;
-      });
+      };
+      stream.on('response', heard).on('data', heard);
+      return { endpoint: this.endpoint, cancel: receive(stream, listener) };
     } catch (error) {
       throw this.#unsent('connection closed', error);
     }
@@ -155,82 +164,54 @@ export class GrpcConnection {
   }
 }
 
-export class GrpcStream {
-  readonly endpoint: Endpoint;
-  readonly #stream: http2.ClientHttp2Stream;
-  readonly #listener: StreamListener;
-  #parts: Buffer[] = [];
-  #bytes = 0;
-  #status: number | undefined;
-  #text = '';
-  #error: Error | undefined;
-  #isCancelled = false;
-
-  constructor(
-    endpoint: Endpoint,
-    stream: http2.ClientHttp2Stream,
-    listener: StreamListener,
-    heard: () => void,
-  ) {
-    this.endpoint = endpoint;
-    this.#stream = stream;
-    this.#listener = listener;
-    stream.on('response', (headers) => {
-      heard();
-      this.#look(headers);
-    });
-    stream.on('trailers', (headers) => this.#look(headers));
-    stream.on('data', (bytes: Buffer) => {
-      heard();
-      this.#take(bytes);
-    });
-    stream.on('error', (error) => {
-      this.#error = error;
-    });
-    stream.on('close', () => {
-      if (!this.#isCancelled) listener.ended(this.#failure());
-    });
-  }
-
-  /** The listener hears nothing more. */
-  cancel(): void {
-    this.#isCancelled = true;
-    this.#stream.close(http2.constants.NGHTTP2_CANCEL);
-  }
-
-  #look(headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader): void {
-    const status = headers['grpc-status'];
-    if (status !== undefined) {
-      this.#status = Number(status);
-      this.#text = unescapePercents(String(headers['grpc-message'] ?? ''));
-    } else if (headers[':status'] !== undefined && headers[':status'] !== 200) {
-      this.#status = Status.UNKNOWN;
-      this.#text = `an answer that is not gRPC: status=${headers[':status']}`;
+/** Passes on the messages of a stream, and how it ends. Returns a function that cancels it. */
+function receive(stream: http2.ClientHttp2Stream, listener: StreamListener): () => void {
+  const headers: Headers = {};
+  let parts: Buffer[] = [];
+  let length = 0;
+  let error: Error | undefined;
+  let isCancelled = false;
+  for (const event of ['response', 'trailers'])
+    stream.on(event, (more) => Object.assign(headers, more));
+  stream.on('data', (bytes: Buffer) => {
+    parts.push(bytes);
+    length += bytes.length;
+    while (length >= FRAME_HEAD_BYTES && !isCancelled) {
+      if (parts[0].length < FRAME_HEAD_BYTES) parts = [Buffer.concat(parts)];
+      const end = FRAME_HEAD_BYTES + parts[0].readUInt32BE(1);
+      if (length < end) return;
+      const all = parts.length === 1 ? parts[0] : Buffer.concat(parts);
+      parts = [all.subarray(end)];
+      length -= end;
+      listener.message(all.subarray(FRAME_HEAD_BYTES, end));
     }
-  }
+  });
+  stream.on('error', (cause) => {
+    error = cause;
+  });
+  stream.on('close', () => {
+    if (!isCancelled) listener.ended(failureOf(headers, stream.rstCode, error));
+  });
+  return () => {
+    isCancelled = true;
+    stream.close(http2.constants.NGHTTP2_CANCEL);
+  };
+}
 
-  #failure(): EtcdFailure | undefined {
-    if (this.#status === Status.OK) return undefined;
-    if (this.#status !== undefined) return EtcdFailure.answered(this.#status, this.#text);
-    // A member that shuts down refuses calls that it has not looked at, as does one that wants a certificate.
-    const isRefused = this.#stream.rstCode === http2.constants.NGHTTP2_REFUSED_STREAM;
-    const outcome = isRefused || isCertificateRefused(this.#error) ? 'unsent' : 'unknown';
-    return new EtcdFailure(outcome, textOf('connection lost', this.#error), this.#error);
-  }
+type Headers = http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader;
 
-  #take(bytes: Buffer): void {
-    this.#parts.push(bytes);
-    this.#bytes += bytes.length;
-    while (this.#bytes >= FRAME_HEAD_BYTES) {
-      if (this.#parts[0].length < FRAME_HEAD_BYTES) this.#parts = [Buffer.concat(this.#parts)];
-      const end = FRAME_HEAD_BYTES + this.#parts[0].readUInt32BE(1);
-      if (this.#bytes < end) return;
-      const all = this.#parts.length === 1 ? this.#parts[0] : Buffer.concat(this.#parts);
-      this.#parts = [all.subarray(end)];
-      this.#bytes = all.length - end;
-      if (!this.#isCancelled) this.#listener.message(all.subarray(FRAME_HEAD_BYTES, end));
-    }
-  }
+function failureOf(headers: Headers, resetCode: number, error?: Error): EtcdFailure | undefined {
+  const { ':status': http = 200, 'grpc-status': status, 'grpc-message': text = '' } = headers;
+  if (Number(status) === Status.OK) return undefined;
+  // Not decodeURIComponent: the text may have a percent sign that means itself.
+  if (status !== undefined)
+    return EtcdFailure.answered(Number(status), querystring.unescape(`${text}`));
+  if (http !== 200)
+    return EtcdFailure.answered(Status.UNKNOWN, `an answer that is not gRPC: status=${http}`);
+  // A member that shuts down refuses calls that it has not looked at, as does one that wants a certificate.
+  const isRefused = resetCode === http2.constants.NGHTTP2_REFUSED_STREAM;
+  const outcome = isRefused || isCertificateRefused(error) ? 'unsent' : 'unknown';
+  return new EtcdFailure(outcome, textOf('connection lost', error), error);
 }
 
 /**
@@ -247,13 +228,4 @@ function textOf(what: string, cause: unknown): string {
   // What OpenSSL has to say, without the place in its source.
   const { reason = cause.message } = cause as { reason?: string };
   return `${what}: ${reason}`;
-}
-
-/** A status message is escaped as in an address, but may have a percent sign that means itself. */
-function unescapePercents(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }

@@ -1,13 +1,11 @@
 /** This process among those that live: renews its lease, and begins a new life when it was taken for dead. */
-
 import { randomInt } from 'node:crypto';
+import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
-import { monotonicMs, unheldDelay } from '../../../shared-memory/real-time.ts';
+import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
-import { EtcdFailure, Status } from './etcd-failure.ts';
+import { EtcdFailure, lapsedFailure, Status } from './etcd-failure.ts';
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, Target } from './etcd-messages.ts';
-import { lapsedFailure } from './own-batches.ts';
-import { Waiters } from './waiters.ts';
 
 /** In the time that a lease has. */
 const RENEWALS = 3;
@@ -26,8 +24,8 @@ export class Membership {
   readonly process: number;
   readonly #client: EtcdClient;
   readonly #leaseMs: number;
-  readonly #leaving = new AbortController();
-  readonly #lives: Waiters;
+  readonly #changes = new Conditions();
+  #hasLeft = false;
   /** Of the present life; between two lives, of the next one as soon as there is one. */
   #lease: Lease;
   /** The revision at which the present life began, or the last one. */
@@ -36,7 +34,6 @@ export class Membership {
   /** The listener knows that the last life has ended. */
   #isBetween = false;
   #listener!: MemberListener;
-  #nap = new AbortController();
 
   private constructor(
     client: EtcdClient,
@@ -50,8 +47,6 @@ export class Membership {
     this.process = process;
     this.#lease = lease;
     this.#since = since;
-    const text = 'this process was taken for dead, and etcd has not taken it back yet';
-    this.#lives = new Waiters(() => new EtcdFailure('unsent', text));
   }
 
   /** `process`: from takeNumber(), in any thread. */
@@ -75,8 +70,9 @@ export class Membership {
 
   /** The revision at which the present life began; if there is none, waits for the next one. */
   async since(timeoutMs: number, isHeld = true): Promise<number> {
-    await this.#lives.wait(() => !this.#isBetween, timeoutMs, isHeld);
-    return this.#since;
+    if (await this.#changes.once(() => !this.#isBetween, timeoutMs, isHeld)) return this.#since;
+    const text = 'this process was taken for dead, and etcd has not taken it back yet';
+    throw new EtcdFailure('unsent', text);
   }
 
   /** Puts `text` where the others see that this process lives. Rejects if they have taken it for dead. */
@@ -89,7 +85,7 @@ export class Membership {
     };
     if ((await this.#client.transact(request, UNHELD)).succeeded) return;
     this.ended(since);
-    throw lapsedFailure({ mayBePassed: false });
+    throw lapsedFailure(false);
   }
 
   /** `alive`: at `revision`. If this process is not among them, the others take it for dead. */
@@ -100,32 +96,28 @@ export class Membership {
   ended(since: number): void {
     if (since !== this.#since) return;
     this.#hasLapsed = true;
-    this.#nap.abort();
+    this.#changes.look();
   }
 
   /** The others see it at once, if etcd answers; else when the lease ends. */
   async leave(error: Error): Promise<void> {
-    this.#leaving.abort();
-    this.#nap.abort();
-    this.#lives.fail(error);
+    this.#hasLeft = true;
+    this.#changes.fail(error);
     await endLease(this.#client, this.#lease.id, { timeoutMs: LEAVE_MS }).catch(() => {});
   }
 
   async #live(): Promise<void> {
-    const { signal } = this.#leaving;
-    while (!signal.aborted) {
-      this.#nap = new AbortController();
-      if (!this.#hasLapsed) await unheldDelay(this.#lease.ms / RENEWALS, this.#nap.signal);
-      if (signal.aborted) return;
+    while (!this.#hasLeft) {
       try {
+        await this.#changes.once(() => this.#hasLapsed, this.#lease.ms / RENEWALS, false);
         if (!this.#hasLapsed) await this.#renew();
-        if (this.#hasLapsed && !signal.aborted) await this.#liveAgain();
+        if (this.#hasLapsed && !this.#hasLeft) await this.#liveAgain();
       } catch (error) {
-        // What fails with the log is told to its listener.
-        if (signal.aborted || error instanceof TangoError) return;
+        // The follower reports a failure of the log itself.
+        if (this.#hasLeft || error instanceof TangoError) return;
         if (!(error instanceof EtcdFailure)) throw error;
         // Etcd may be out of reach for hours: it is tried again and again.
-        await unheldDelay(this.#lease.ms / RENEWALS ** 2, signal);
+        await this.#client.pause(this.#lease.ms / RENEWALS ** 2, false);
       }
     }
   }
@@ -140,7 +132,6 @@ export class Membership {
   }
 
   async #liveAgain(): Promise<void> {
-    const { signal } = this.#leaving;
     if (!this.#isBetween) {
       // It may still be there, if only the key was deleted.
       await endLease(this.#client, this.#lease.id, UNHELD);
@@ -150,14 +141,14 @@ export class Membership {
     }
     // Kept until the life has begun: an earlier attempt may have begun it, although its answer was lost.
     this.#lease = await keepLease(this.#client, this.#lease.id, this.#leaseMs, UNHELD);
-    if (signal.aborted) return;
+    if (this.#hasLeft) return;
     const since = await beginLife(this.#client, this.process, this.#lease.id, UNHELD);
     // Then leave() has ended the lease, and with it the life.
-    if (signal.aborted) return;
+    if (this.#hasLeft) return;
     this.#since = since;
     this.#hasLapsed = this.#isBetween = false;
     this.#listener.livesUntil(this.#lease.untilMs);
-    this.#lives.look();
+    this.#changes.look();
   }
 }
 

@@ -10,7 +10,7 @@
 export interface Field<Read, Given = Read> {
   readonly number: number;
   readonly kind: 'int' | 'bool' | 'text' | 'bytes' | 'message';
-  readonly isMany: boolean;
+  readonly isMany?: true;
   readonly of?: Fields | undefined;
   /** Types alone. */
   readonly types?: [Read, Given];
@@ -29,15 +29,15 @@ export type MessageGiven<F extends Fields> = {
 
 /** A 64-bit number. Those that etcd chooses at random do not fit: leave them out. */
 export function int(number: number): Field<number> {
-  return { number, kind: 'int', isMany: false };
+  return { number, kind: 'int' };
 }
 
 export function bool(number: number): Field<boolean> {
-  return { number, kind: 'bool', isMany: false };
+  return { number, kind: 'bool' };
 }
 
 export function text(number: number): Field<string> {
-  return { number, kind: 'text', isMany: false };
+  return { number, kind: 'text' };
 }
 
 /** By a name of its own, since compilers before 5.7 cannot read how later ones write the type of an array. */
@@ -45,14 +45,14 @@ export interface Bytes extends Uint8Array {}
 
 /** Decoded without a copy. */
 export function bytes(number: number): Field<Bytes> {
-  return { number, kind: 'bytes', isMany: false };
+  return { number, kind: 'bytes' };
 }
 
 export function message<F extends Fields>(
   number: number,
   of: F,
 ): Field<Message<F> | undefined, MessageGiven<F>> {
-  return { number, kind: 'message', isMany: false, of };
+  return { number, kind: 'message', of };
 }
 
 export function messages<F extends Fields>(
@@ -114,10 +114,25 @@ export function decode<F extends Fields>(fields: F, from: Buffer): Message<F> {
     found[name] = field.isMany ? [] : ABSENT[field.kind];
     byNumber.set(field.number, [name, field]);
   }
-  const reader = new Reader(from);
-  while (reader.at < from.length) {
-    const tag = reader.varint();
-    const raw = reader.value(tag & 7);
+  let at = 0;
+  const readVarint = (): number => {
+    for (let value = 0, scale = 1; at < from.length; scale *= 0x80) {
+      value += (from[at] & 0x7f) * scale;
+      if (from[at++] < 0x80) return value;
+    }
+    throw new RangeError('a message ends within a number');
+  };
+  const readBytes = (wire: number): Buffer => {
+    const length = wire === DELIMITED ? readVarint() : FIXED[wire];
+    if (length === undefined) {
+      throw new RangeError(`a message has a field of an unknown kind: kind=${wire}`);
+    }
+    if (at + length > from.length) throw new RangeError('a message ends within a field');
+    return from.subarray(at, (at += length));
+  };
+  while (at < from.length) {
+    const tag = readVarint();
+    const raw = (tag & 7) === VARINT ? readVarint() : readBytes(tag & 7);
     const [name, field] = byNumber.get(tag >>> 3) ?? [];
     if (name === undefined || field === undefined) continue;
     const value = decoded(field, raw);
@@ -131,34 +146,4 @@ function decoded({ kind, of }: Field<unknown>, raw: number | Buffer): unknown {
   if (typeof raw === 'number') return kind === 'bool' ? raw !== 0 : raw;
   if (kind === 'text') return raw.toString();
   return kind === 'message' ? decode(of!, raw) : raw;
-}
-
-class Reader {
-  readonly #from: Buffer;
-  at = 0;
-
-  constructor(from: Buffer) {
-    this.#from = from;
-  }
-
-  varint(): number {
-    let value = 0;
-    for (let scale = 1; ; scale *= 0x80) {
-      if (this.at === this.#from.length) throw new RangeError('a message ends within a number');
-      const byte = this.#from[this.at++];
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value;
-    }
-  }
-
-  value(wire: number): number | Buffer {
-    if (wire === VARINT) return this.varint();
-    const length = wire === DELIMITED ? this.varint() : FIXED[wire];
-    if (length === undefined) {
-      throw new RangeError(`a message has a field of an unknown kind: kind=${wire}`);
-    }
-    const end = this.at + length;
-    if (end > this.#from.length) throw new RangeError('a message ends within a field');
-    return this.#from.subarray(this.at, (this.at = end));
-  }
 }

@@ -1,11 +1,11 @@
+import { Conditions } from '../../../actors/conditions.ts';
 import { EtcdFailure } from './etcd-failure.ts';
-import { Waiters } from './waiters.ts';
 
-/** All who call while a read is under way share the next one: the first may miss what happened since. */
+/** Calls made while a read is under way share the next one: the first may miss what happened since. */
 export class SharedRead<T> {
   readonly #begin: () => Promise<T>;
   readonly #timeoutMs: number;
-  readonly #waiters = new Waiters(() => new EtcdFailure('unknown', 'no answer in time'));
+  readonly #waiters = new Conditions();
   #current: Promise<T> | undefined;
   #next: Promise<T> | undefined;
 
@@ -30,8 +30,8 @@ export class SharedRead<T> {
       this.#waiters.look();
     };
     read.then(end, end);
-    await this.#waiters.wait(() => isOver, this.#timeoutMs);
-    return read;
+    if (await this.#waiters.once(() => isOver, this.#timeoutMs)) return read;
+    throw new EtcdFailure('unknown', 'no answer in time');
   }
 
   #start(): Promise<T> {

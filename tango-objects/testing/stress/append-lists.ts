@@ -1,26 +1,24 @@
 /** Lists that are appended to without being read: their transactions need no read of what they change. */
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { GrowingMap } from '../../growing-map.ts';
-import { LayeredMap } from '../../layered-map.ts';
+import { KeyedMap } from '../../keyed-map.ts';
+import { allOf } from '../../versioned-entries.ts';
 
 interface Append {
   readonly key: string;
   readonly value: number;
 }
 
-type Lists = GrowingMap<string, readonly number[]>;
-
 export class AppendLists extends TangoObject<Append> {
   static readonly typeName = 'append-lists';
   /** The arrays are never changed in place. */
-  #lists: Lists | LayeredMap<string, readonly number[]> = new GrowingMap();
+  readonly #lists = new KeyedMap<string, readonly number[]>();
 
   read(key: string): readonly number[] {
     return this.query(() => this.#lists.get(key) ?? [], key);
   }
 
   entries(): [string, readonly number[]][] {
-    return this.query(() => [...this.#lists]);
+    return this.query(() => this.checkpoint());
   }
 
   appendSync(key: string, value: number): void {
@@ -31,20 +29,20 @@ export class AppendLists extends TangoObject<Append> {
     this.#lists.set(key, [...(this.#lists.get(key) ?? []), value]);
   }
 
-  protected checkpoint(): unknown {
-    return [...this.#lists];
+  protected checkpoint(): [string, readonly number[]][] {
+    return [
+      ...allOf(this.#lists.cursor(), ({ key, value }): [string, readonly number[]] => [key, value]),
+    ];
   }
 
   protected restore(state: unknown): void {
-    this.#lists = new GrowingMap();
+    this.#lists.clear();
     for (const [key, list] of state as [string, number[]][]) this.#lists.set(key, list);
   }
 
+  /** Without keep(), like the trials of an application's class. */
   protected override tryOut(): () => void {
-    const lists = this.#lists;
-    this.#lists = new LayeredMap(lists);
-    return () => {
-      this.#lists = lists;
-    };
+    const undo = this.#lists.tryOut();
+    return () => undo();
   }
 }

@@ -1,0 +1,45 @@
+/** Waits for a condition without polling: code that changes what it depends on calls look(). */
+import { clearTimeout, setTimeout } from '../shared-memory/real-time.ts';
+
+interface Waiter {
+  readonly holds: () => boolean;
+  readonly settle: (result: boolean | Error) => void;
+}
+
+export class Conditions {
+  readonly #waiting = new Set<Waiter>();
+  #failure: Error | undefined;
+
+  get isWaitedFor(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Resolves to true once `holds()`, or to false after `timeoutMs`. `isHeld`: it keeps the thread alive. */
+  once(holds: () => boolean, timeoutMs?: number, isHeld = true): Promise<boolean> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (holds()) return Promise.resolve(true);
+    return new Promise((resolve, reject) => {
+      const settle = (result: boolean | Error): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(waiter);
+        if (typeof result === 'boolean') resolve(result);
+        else reject(result);
+      };
+      const waiter = { holds, settle };
+      const timer =
+        timeoutMs === undefined ? undefined : setTimeout(() => settle(false), timeoutMs);
+      if (!isHeld) timer?.unref();
+      this.#waiting.add(waiter);
+    });
+  }
+
+  look(): void {
+    for (const { holds, settle } of this.#waiting) if (holds()) settle(true);
+  }
+
+  /** Every wait, present and future, rejects with this. */
+  fail(error: Error): void {
+    this.#failure ??= error;
+    for (const { settle } of this.#waiting) settle(error);
+  }
+}
