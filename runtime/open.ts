@@ -1,5 +1,4 @@
 /** Opening a log in this process, and attaching further threads to it. */
-
 import { isMainThread } from 'node:worker_threads';
 import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
@@ -51,12 +50,7 @@ export interface AttachOptions {
   readonly link?: LinkKind | undefined;
 }
 
-/**
- * Opens a log in the memory of this process; the calling thread owns it and is attached to it. Starts the
- * actor threads; over the mailbox link, resolves once they serve. Rejects with ERR_INVALID_ARGUMENT (option,
- * value, valid range), ERR_OUT_OF_MEMORY (and which option to lower), ERR_UNSUPPORTED, ERR_ABORTED; nothing
- * is left behind then. Only operations under way keep the process alive; `close()` frees everything.
- */
+/** Like the package's open(), but without the built-in objects. */
 export async function open(options: OpenOptions = {}): Promise<Tango> {
   return openAs(Tango, options);
 }
@@ -78,9 +72,7 @@ async function openKept<T extends Tango>(
   moves = false,
 ): Promise<T> {
   const { KeptStore } = await import('./journal/kept-store.ts');
-  // What a store was made with goes with what is given; without one, nothing is made for wrong options.
-  if (!KeptStore.isIn(directory)) checkOpenOptions(options);
-  const store = await KeptStore.open(directory, moves);
+  const store = await KeptStore.open(directory, options, moves);
   try {
     return await openWith(Type, store.optionsFor(options), store);
   } catch (error) {
@@ -257,11 +249,7 @@ function installFirst(memory: LogMemory, options: LogOptions, isEmpty: boolean):
   settle(memory.homes, placeActors(hostingThreads(options), storageUnits));
 }
 
-/**
- * Attaches the calling thread to the log that `handle` comes from. Rejects with ERR_INVALID_ARGUMENT
- * (no handle, options), ERR_TOO_MANY_THREADS (attachMax), ERR_CLOSED. The owner's event loop must not
- * be blocked meanwhile.
- */
+/** Like the package's attach(), but without the built-in objects. */
 export async function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
   return attachAs(Tango, handle, options);
 }

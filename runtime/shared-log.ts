@@ -109,7 +109,7 @@ export class SharedLog {
         };
         const told = this.#link.kept?.after({ done, failed }) ?? { done, failed };
         this.#link.client.append(bytes, streams, false, told);
-        // It may have ended already: then it has been taken off before.
+        // If it has ended already, this cancels out its end().
         underWay.count++;
       });
       this.#link.kick();
@@ -147,7 +147,7 @@ export class SharedLog {
    * ERR_CLOSED; while a hole is decided also ERR_TIMEOUT, ERR_ACTOR_EXITED, ERR_LOG_FULL.
    */
   async read(position: Position): Promise<LogEntry> {
-    this.#checkOpen();
+    this.#gate.check();
     checkPosition(position);
     const { client } = this.#link;
     const entry = readComplete(client, position);
@@ -158,7 +158,7 @@ export class SharedLog {
 
   /** As read; blocks only for an entry that its writer has not finished. */
   readSync(position: Position): LogEntry {
-    this.#checkOpen();
+    this.#gate.check();
     checkPosition(position);
     return shown(this.#runSync(readPosition(this.#link.client, position)));
   }
@@ -173,7 +173,7 @@ export class SharedLog {
 
   /** As tail. Never blocks: both tails are read from shared memory. */
   tailSync(options: TailOptions = {}): Position {
-    this.#checkOpen();
+    this.#gate.check();
     checkKeys('tail', options, ['slow']);
     const { client } = this.#link;
     if (options.slow !== undefined && typeof options.slow !== 'boolean') {
@@ -237,11 +237,11 @@ export class SharedLog {
    * starts from the beginning. A live iteration that waits keeps the thread alive.
    */
   entries(options: EntriesOptions = {}): AsyncIterable<DataEntry> {
-    this.#checkOpen();
+    this.#gate.check();
     const access: LogAccess = {
       client: this.#link.client,
       run: (procedure) => this.#run(procedure),
-      checkOpen: () => this.#checkOpen(),
+      checkOpen: () => this.#gate.check(),
     };
     return readEntries(access, options);
   }
@@ -251,7 +251,7 @@ export class SharedLog {
    * client need not play a stream to append to it.
    */
   stream(stream: StreamId, from?: Position): StreamCursor {
-    this.#checkOpen();
+    this.#gate.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
     const reader = new StreamReader(this.#link.client, stream, from);
@@ -270,7 +270,7 @@ export class SharedLog {
 
   /** The projection this thread acts under: a copy. */
   projection(): Projection {
-    this.#checkOpen();
+    this.#gate.check();
     this.#link.client.refreshProjection();
     return structuredClone(this.#link.client.map.projection);
   }
@@ -284,7 +284,7 @@ export class SharedLog {
    * ERR_CLOSED. Does not block.
    */
   async reconfigure(change: ProjectionChange): Promise<Projection> {
-    this.#checkOpen();
+    this.#gate.check();
     checkChange(this.#link.client, change);
     return structuredClone(await this.#run(changeAsAsked(this.#link.client, change)));
   }
@@ -293,7 +293,7 @@ export class SharedLog {
   readonly #outcome = new Settled<Position>();
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
-    this.#checkOpen();
+    this.#gate.check();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
     return checkPayload(payload, this.#link.client.memory.sizes.entryBytesMax);
   }
@@ -302,7 +302,7 @@ export class SharedLog {
     position: Position,
     procedure: (client: LogClient, position: Position) => Procedure<T>,
   ): Procedure<T> {
-    this.#checkOpen();
+    this.#gate.check();
     checkPosition(position);
     const { client } = this.#link;
     if (position >= client.tail()) throw unwritten(position);
@@ -310,7 +310,7 @@ export class SharedLog {
   }
 
   #prefix(position: Position): Procedure<void> {
-    this.#checkOpen();
+    this.#gate.check();
     checkPosition(position);
     const { client } = this.#link;
     if (position > client.tail()) throw unwritten(position);
@@ -318,17 +318,13 @@ export class SharedLog {
   }
 
   async #run<T>(procedure: Procedure<T>): Promise<T> {
-    this.#checkOpen();
+    this.#gate.check();
     return this.#gate.run(this.#link.run(procedure));
   }
 
   #runSync<T>(procedure: Procedure<T>): T {
-    this.#checkOpen();
-    return this.#gate.runSync(() => this.#link.runSync(procedure));
-  }
-
-  #checkOpen(): void {
     this.#gate.check();
+    return this.#gate.runSync(() => this.#link.runSync(procedure));
   }
 }
 

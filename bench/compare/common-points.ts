@@ -1,6 +1,5 @@
 /** What two runs measured alike: their common points, and why there is none. */
-
-import { UsageError } from '../../cli/text/option-values.ts';
+import { flagOf, UsageError } from '../../cli/text/option-values.ts';
 import { show } from '../../runtime/log/arguments.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
@@ -55,7 +54,7 @@ function whyNone(a: RunFile, b: RunFile): string {
     if (ofA.some((value) => ofB.includes(value))) continue;
     const tell = (values: readonly (KnobValue | undefined)[]): string =>
       values.map((value) => (value === undefined ? 'not given' : value)).join(', ');
-    return `no point is in both: ${flagOf(name)} is ${tell(ofA)} in A and ${tell(ofB)} in B`;
+    return `no point is in both: ${flagOf(name).slice(2)} is ${tell(ofA)} in A and ${tell(ofB)} in B`;
   }
   return 'no point is in both: A and B combine the values of their knobs in other ways';
 }
@@ -82,11 +81,6 @@ export function machineDifferences({ machine: a }: RunFile, { machine: b }: RunF
   }
   if (a.cores !== b.cores) differences.push(`${a.cores} and ${b.cores} cores`);
   return differences;
-}
-
-/** As on the command line, without dashes in front: `entry-bytes`. */
-export function flagOf(knob: string): string {
-  return knob.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
 export function unique<T>(values: readonly T[]): T[] {

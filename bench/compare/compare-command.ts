@@ -6,17 +6,20 @@
  *   latency p99   12.1 µs     12.4 µs     no difference seen (0.95–1.11)    clients=2 window=16
  */
 import { Command } from 'commander';
+import { SHARE_MIN } from '../../cli/run/other-load.ts';
+import { wrap } from '../../cli/run/run-report.ts';
 import { count } from '../../cli/text/counted-words.ts';
-import { UsageError } from '../../cli/text/option-values.ts';
-import { humanise, textTable } from '../../cli/text/table.ts';
+import { flagOf, UsageError } from '../../cli/text/option-values.ts';
+import { textTable } from '../../cli/text/table.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
+import { varyingKnobs } from '../sweep/points.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
+import { figureName, showFigure } from '../sweep/sweep-table.ts';
 import type { Point } from '../sweep/trial.ts';
 import {
   type CommonPoint,
   checkSameLoad,
   commonPoints,
-  flagOf,
   machineDifferences,
   unique,
 } from './common-points.ts';
@@ -29,8 +32,6 @@ const GAP = 3;
 const HEADS = ['figure', 'A', 'B', 'B/A, 95 % confidence', 'point'];
 /** A run whose cores are further apart than that by this factor was on another machine, or in bad company. */
 const CORE_TO_CORE_FACTOR = 2;
-/** Share of the machine that others may take before it is mentioned. */
-const OTHER_LOAD_MAX = 0.1;
 
 export interface CompareOptions {
   /** Also if the machines differ. */
@@ -135,11 +136,11 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
       'What others do during one run and not during the other shows as a difference, too.',
     );
   }
-  return found.length === 0 ? [] : ['', ...found.flatMap((line) => wrap(line, WIDTH))];
+  return found.length === 0 ? [] : ['', ...found.flatMap((line) => linesOf(line, WIDTH))];
 }
 
 function isDisturbed({ otherLoad }: RunTrial): boolean {
-  return otherLoad > OTHER_LOAD_MAX;
+  return otherLoad > SHARE_MIN;
 }
 
 function trialWarnings(
@@ -172,26 +173,24 @@ function missing(
     );
   });
   if (first.length === 0) return [];
-  return [`In ${some(first, run)} a figure is 0 or missing, and left out, as ${nameOf(first[0])}.`];
+  return [
+    `In ${some(first, run)} a figure is 0 or missing, and left out, as ${figureName(first[0])}.`,
+  ];
 }
 
 function some(which: readonly unknown[], run: string): string {
   return `${count(which.length, 'trial')} of ${run}`;
 }
 
-/** `latency p99` */
-function nameOf(figure: string): string {
-  return figure.replace(/_(per_s|ns|us|ms|s)$/, '').replaceAll('_', ' ');
-}
-
 function describe(comparisons: readonly Comparison[], points: readonly CommonPoint[]): string[] {
-  const fixed = fixedKnobs(points);
+  const varying = varyingKnobs(points.map(({ point }) => point));
+  if (unique(points.map(({ point }) => point.workload)).length > 1) varying.push('workload');
   const rows = comparisons.map((one) => [
-    nameOf(one.figure),
+    figureName(one.figure),
     showFigure(one.a, one.figure),
     showFigure(one.b, one.figure),
     showRatio(one),
-    showKnobs(one.point, (name) => !fixed.has(name)),
+    showKnobs(one.point, (name) => varying.includes(name)),
   ]);
   const seen = comparisons.filter((one) => one.interval !== undefined && !isNone(one)).length;
   const known = comparisons.filter(({ interval }) => interval !== undefined).length;
@@ -202,8 +201,8 @@ function describe(comparisons: readonly Comparison[], points: readonly CommonPoi
     const few = comparisons.length - known;
     summary.push(`${few} have fewer than ${REPEATS_MIN} repeats: a ratio, which may be noise.`);
   }
-  const everywhere = showKnobs(points[0].point, (name) => fixed.has(name));
-  const head = wrap(`everywhere: ${everywhere}`, WIDTH);
+  const everywhere = showKnobs(points[0].point, (name) => !varying.includes(name));
+  const head = linesOf(`everywhere: ${everywhere}`, WIDTH);
   return [...(everywhere === '' ? [] : [...head, '']), ...tableLines(rows), '', ...summary];
 }
 
@@ -216,46 +215,24 @@ function tableLines(rows: readonly (readonly string[])[]): string[] {
     return sum + Math.max(...cells) + GAP;
   }, 0);
   const lines = rows.flatMap((row) =>
-    wrap(row[4], WIDTH - used).map((part, i) => [...(i === 0 ? row.slice(0, 4) : NOTHING), part]),
+    linesOf(row[4], WIDTH - used).map((part, i) => [
+      ...(i === 0 ? row.slice(0, 4) : NOTHING),
+      part,
+    ]),
   );
   return textTable(heads, lines).split('\n');
 }
 
 const NOTHING = ['', '', '', ''];
 
-function wrap(text: string, width: number): string[] {
-  const lines = [''];
-  for (const word of text.split(' ')) {
-    const last = lines[lines.length - 1];
-    if (last === '') lines[lines.length - 1] = word;
-    else if (last.length + 1 + word.length <= width) lines[lines.length - 1] = `${last} ${word}`;
-    else lines.push(word);
-  }
-  return lines;
-}
-
-/** Knobs, and `workload`, that have one value in all points. */
-function fixedKnobs(points: readonly CommonPoint[]): ReadonlySet<string> {
-  const names = unique(points.flatMap(({ point }) => ['workload', ...Object.keys(point.knobs)]));
-  const knobOf = ({ workload, knobs }: Point, name: string) =>
-    name === 'workload' ? workload : knobs[name];
-  return new Set(
-    names.filter((name) => unique(points.map(({ point }) => knobOf(point, name))).length === 1),
-  );
+function linesOf(text: string, width: number): string[] {
+  return wrap(text, 0, width).split('\n');
 }
 
 function showKnobs({ workload, knobs }: Point, isShown: (name: string) => boolean): string {
   const shown = Object.entries(knobs).filter(([name]) => isShown(name));
-  const words = shown.map(([name, value]) => `${flagOf(name)}=${value}`);
+  const words = shown.map(([name, value]) => `${flagOf(name).slice(2)}=${value}`);
   return [...(isShown('workload') ? [workload] : []), ...words].join(' ');
-}
-
-const NANOSECONDS: Readonly<Record<string, number>> = { ns: 1, us: 1e3, ms: 1e6, s: 1e9 };
-
-function showFigure(value: number, figure: string): string {
-  if (figure.endsWith('per_s')) return humanise(value, '/s');
-  const unit = figure.slice(figure.lastIndexOf('_') + 1);
-  return humanise(value * NANOSECONDS[unit], 'ns');
 }
 
 function showRatio(one: Ratio): string {

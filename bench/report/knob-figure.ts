@@ -1,5 +1,12 @@
 /** How a figure goes with each knob: the rate by clients, by window, by link. */
-import { combine, filtersOf, mainKnob, sentence, withKnobs } from './combinations.ts';
+import {
+  type Combination,
+  combine,
+  filtersOf,
+  mainKnob,
+  sentence,
+  withKnobs,
+} from './combinations.ts';
 import { matchedFindings } from './knob-comparison.ts';
 import { latenciesOf, scaleFor, showRate } from './load-figure.ts';
 import {
@@ -47,17 +54,7 @@ function mainFigure(run: MeasuredRun): string | undefined {
 }
 
 function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
-  const combinations = combine(run, knob);
-  const curves = combinations.map(({ look, points }): Curve => {
-    const measured = points.filter(({ figures }) => figure in figures);
-    return {
-      ...look,
-      line: measured.map((point) => {
-        const { median, min, max } = point.figures[figure];
-        return { x: placeOf(point, knob), y: median, spread: [min, max] };
-      }),
-    };
-  });
+  const curves = curvesOf(combine(run, knob), figure, (point) => placeOf(point, knob));
   const reached = run.points.filter((point) => reachesRate(run, point)).length;
   const guide = figure === RATE && knob.name === 'clients' ? linearGrowth(curves) : [];
   const { label, unit } = describeFigure(figure);
@@ -84,6 +81,23 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
         : ' Compared are only points that reached the rate.'
     }`,
   };
+}
+
+/** The medians of a figure, with their spreads. `place`: where a point is on the other axis. */
+export function curvesOf(
+  combinations: readonly Combination[],
+  figure: string,
+  place: (point: MeasuredPoint) => number,
+): Curve[] {
+  return combinations.map(({ look, points }) => ({
+    ...look,
+    line: points
+      .filter((point) => figure in point.figures && Number.isFinite(place(point)))
+      .map((point) => {
+        const { median, min, max } = point.figures[figure];
+        return { x: place(point), y: median, spread: [min, max] };
+      }),
+  }));
 }
 
 /** On the axis of the knob. */

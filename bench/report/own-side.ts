@@ -1,6 +1,6 @@
 /** What this run has for a plot of a paper: the same figure, along the same knob if it has one. */
-import { type Combination, combine, mainKnob } from './combinations.ts';
-import { knobAxis, placeOf } from './knob-figure.ts';
+import { combine, mainKnob } from './combinations.ts';
+import { curvesOf, knobAxis, placeOf } from './knob-figure.ts';
 import { scaleFor } from './load-figure.ts';
 import type { Knob, MeasuredPoint, Points, Spread } from './measured-run.ts';
 import type { Axis, Curve } from './plot.ts';
@@ -38,22 +38,6 @@ export function ownSide(measured: Points, xName: string, yName: string): OwnSide
 
 /** Of one point, which differs from no other. */
 const SINGLE: Axis = { label: '', unit: '', scale: 'words', words: [''] };
-
-function curvesOf(
-  combinations: readonly Combination[],
-  figure: string,
-  place: (point: MeasuredPoint) => number,
-): Curve[] {
-  return combinations.map(({ look, points }) => ({
-    ...look,
-    line: points
-      .filter((point) => figure in point.figures && Number.isFinite(place(point)))
-      .map((point) => {
-        const { median, min, max } = point.figures[figure];
-        return { x: place(point), y: median, spread: [min, max] };
-      }),
-  }));
-}
 
 /** `write_ratio` is the knob writeRatio. */
 function knobNamed({ varying }: Points, name: string): Knob | undefined {

@@ -1,6 +1,7 @@
 /** Latency by percentile, from the histograms, and service time beside it where the load had a rate. */
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { combine, filtersOf, mainKnob, sentence, withKnobs } from './combinations.ts';
 import { type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
@@ -18,8 +19,8 @@ const FEW_POINTS = 100;
 
 type Tables = ReadonlyMap<MeasuredPoint, Readonly<Record<string, readonly PercentileTable[]>>>;
 
-export async function percentileFigure(run: MeasuredRun): Promise<Figure | undefined> {
-  const tables = await readTables(run);
+export function percentileFigure(run: MeasuredRun): Figure | undefined {
+  const tables = readTables(run);
   if (tables.size === 0) return undefined;
   const knob = mainKnob(run);
   // The curves of a single knob are few enough to stand together.
@@ -38,29 +39,19 @@ export async function percentileFigure(run: MeasuredRun): Promise<Figure | undef
 }
 
 /** Those that are there: a histogram may be empty, or its file may not have been copied along. */
-async function readTables(run: MeasuredRun): Promise<Tables> {
+function readTables(run: MeasuredRun): Tables {
   const all = new Map<MeasuredPoint, Record<string, PercentileTable[]>>();
   for (const point of run.points) {
     const found: Record<string, PercentileTable[]> = {};
     const files = point.trials.flatMap(({ histogramFiles }) => Object.entries(histogramFiles));
-    await Promise.all(
-      files.map(async ([name, path]) => {
-        const table = parsePercentiles(await readIfThere(join(run.folder, path)));
-        if (table !== undefined) (found[name] ??= []).push(table);
-      }),
-    );
+    for (const [name, path] of files) {
+      const text = unlessMissing(() => readFileSync(join(run.folder, path), 'utf8'));
+      const table = parsePercentiles(text ?? '');
+      if (table !== undefined) (found[name] ??= []).push(table);
+    }
     if (found.latency !== undefined) all.set(point, found);
   }
   return all;
-}
-
-async function readIfThere(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
-    throw error;
-  }
 }
 
 function percentileView(

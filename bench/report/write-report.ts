@@ -33,7 +33,7 @@ export async function writeReport(
   const ofSweep =
     run.points.length === 0
       ? []
-      : [timelineFigure(run), loadFigure(run), knobFigure(run), await percentileFigure(run)];
+      : [timelineFigure(run), loadFigure(run), knobFigure(run), percentileFigure(run)];
   const figures = [paperFigure(run, paperValues, { ...parts, compared }), ...ofSweep];
   const page = await reportPage(
     run,

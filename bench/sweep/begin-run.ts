@@ -18,7 +18,9 @@ export async function beginRun(
   { command, paper, seconds, repeats, rate, points }: RunPlan,
   measureWord: () => Promise<number> = measureCoreToCore,
 ): Promise<GrowingRun> {
-  const { version } = createRequire(import.meta.url)('tangolog/package.json') as Package;
+  const { version } = createRequire(import.meta.url)('tangolog/package.json') as {
+    version: string;
+  };
   return {
     format: RUN_FORMAT,
     command,
@@ -33,8 +35,4 @@ export async function beginRun(
     points,
     trials: [],
   };
-}
-
-interface Package {
-  readonly version: string;
 }

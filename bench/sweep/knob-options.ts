@@ -7,6 +7,7 @@
 import { type Command, Option } from 'commander';
 import {
   bytesOption,
+  flagOf,
   integerOption,
   numberOption,
   showBytes,
@@ -27,11 +28,6 @@ export function addKnobs(command: Command, knobs: readonly KnobDefinition[]): vo
   }
 }
 
-/** `entryBytes` is `--entry-bytes`. */
-export function flagOf(name: string): string {
-  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-}
-
 /** Throws UsageError, which says what is allowed. */
 export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValue[] {
   const flag = flagOf(knob.name);
@@ -49,23 +45,17 @@ export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValu
 
 function parserOf(knob: KnobDefinition, flag: string): (text: string) => KnobValue {
   const { values, isBytes, isFraction } = knob;
-  if (!isRange(values)) return wordOption(flag, values);
+  if (!('min' in values)) return wordOption(flag, values);
   if (isBytes) return bytesOption(flag, values);
   return isFraction ? numberOption(flag, values) : integerOption(flag, values);
 }
 
 function rangeOf(knob: KnobDefinition): string {
   const { values } = knob;
-  if (!isRange(values)) return values.join(' or ');
+  if (!('min' in values)) return values.join(' or ');
   return `from ${show(knob, values.min)} to ${show(knob, values.max)}`;
 }
 
 function show({ isBytes }: KnobDefinition, value: KnobValue): string {
   return isBytes && typeof value === 'number' ? showBytes(value) : String(value);
-}
-
-type Range = Exclude<KnobDefinition['values'], readonly string[]>;
-
-function isRange(values: KnobDefinition['values']): values is Range {
-  return 'min' in values;
 }

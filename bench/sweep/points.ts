@@ -28,22 +28,16 @@ export function combineKnobs(workload: Workload, lists: KnobLists): Combinations
   const leftOut = new Set<string>();
   for (const knobs of all) {
     const point = { workload: workload.name, knobs };
-    const why = whyImpossible(workload, point);
-    if (why === undefined) points.push(point);
-    else leftOut.add(why);
+    try {
+      workload.check(point);
+      points.push(point);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      leftOut.add(error.message);
+    }
   }
   if (points.length === 0) throw new UsageError([...leftOut][0]);
   return { points, leftOut: [...leftOut] };
-}
-
-function whyImpossible(workload: Workload, point: Point): string | undefined {
-  try {
-    workload.check(point);
-    return undefined;
-  } catch (error) {
-    if (error instanceof UsageError) return error.message;
-    throw error;
-  }
 }
 
 /** The knobs that tell the points from each other, in their order. */

@@ -16,8 +16,11 @@ export interface RunFile {
   readonly coreToCoreNs: number;
   /** `T5`: an experiment of a paper (bench/papers). */
   readonly paper?: string;
+  /** Of each trial. */
   readonly seconds: number;
+  /** Trials of each point. */
   readonly repeats: number;
+  /** See Trial. */
   readonly rate?: number;
   readonly points: readonly Point[];
   /** In the order in which they ran. Fewer than planned after an interrupt. */

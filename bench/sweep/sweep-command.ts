@@ -15,7 +15,6 @@ import type { Workload } from '../workloads/workloads.ts';
 import { addKnobs, type KnobLists } from './knob-options.ts';
 import { loadWorkloads } from './load-workloads.ts';
 import { combineKnobs } from './points.ts';
-import type { ResultsFolder } from './results-folder.ts';
 import type { SweepPlace } from './sweep.ts';
 import { QUICK, USUAL } from './usual-trials.ts';
 
@@ -137,13 +136,14 @@ function workloadCommand(
       numberOption('--rate', RATE),
     )
     .addOption(new Option('--json <file>').argParser(refuseJson).hideHelp());
-  return command.action(async (_name: string, flags: WorkloadFlags) => {
-    const lists = Object.fromEntries(knobs.map((knob) => [knob.name, listOf(flags, knob.name)]));
+  return command.action(async (_name: string, flags: WorkloadFlags & KnobLists) => {
+    const lists = Object.fromEntries(knobs.map((knob) => [knob.name, flags[knob.name]]));
     const { points, leftOut } = combineKnobs(workload, lists);
     for (const why of leftOut) console.error(`Left out: ${why}`);
     const { rate, seed, out } = flags;
     const usual = flags.quick ? QUICK : USUAL;
-    const folder = out === undefined ? undefined : await openFolder(out);
+    const { ResultsFolder } = await import('./results-folder.ts');
+    const folder = out === undefined ? undefined : await ResultsFolder.create(out);
     const { runSweep } = await import('./sweep.ts');
     const sweep = {
       points,
@@ -156,16 +156,6 @@ function workloadCommand(
     };
     onExit(await runSweep(sweep, place));
   });
-}
-
-async function openFolder(path: string): Promise<ResultsFolder> {
-  const { ResultsFolder } = await import('./results-folder.ts');
-  return await ResultsFolder.create(path);
-}
-
-/** Every knob has a list, since it has a default. */
-function listOf(flags: object, knob: string): KnobLists[string] {
-  return (flags as KnobLists)[knob];
 }
 
 function refuseJson(): never {

@@ -4,13 +4,12 @@
  *   clients                         rate                 latency p99
  *         1   310 K/s (301 K/s–315 K/s)   4.10 µs (3.90 µs–5.20 µs)
  */
-
 import { humanise, textTable } from '../../cli/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { varyingKnobs } from './points.ts';
 import { namesOf } from './results-csv.ts';
 import type { RunTrial } from './run-file.ts';
-import type { KnobValue, Point } from './trial.ts';
+import type { Point } from './trial.ts';
 
 /** How the name of a figure ends, the unit as humanise knows it, and how many of these that is. */
 const UNITS: readonly (readonly [end: string, unit: string, factor: number])[] = [
@@ -36,7 +35,7 @@ export function sweepTable(
 ): string {
   const knobs = varyingKnobs(points).map((name) => ({
     head: name,
-    cells: points.map((point) => showKnob(point.knobs[name])),
+    cells: points.map((point) => String(point.knobs[name] ?? '')),
   }));
   const workloads = new Set(points.map(({ workload }) => workload));
   const names = { head: 'workload', cells: points.map(({ workload }) => workload) };
@@ -46,13 +45,22 @@ export function sweepTable(
   return blocksOf(fixed, columns, width).join('\n\n');
 }
 
-function showKnob(value: KnobValue | undefined): string {
-  return value === undefined ? '' : String(value);
+/** `latency_p99_us` is `latency p99`. */
+export function figureName(figure: string): string {
+  return figure.slice(0, figure.length - unitOf(figure)[0].length).replaceAll('_', ' ');
+}
+
+export function showFigure(value: number, figure: string): string {
+  const [, unit, factor] = unitOf(figure);
+  return humanise(value * factor, unit);
+}
+
+function unitOf(figure: string): (typeof UNITS)[number] {
+  return UNITS.find(([end]) => figure.endsWith(end)) ?? ['', '', 1];
 }
 
 function figureColumn(name: string, points: readonly Point[], trials: readonly RunTrial[]): Column {
-  const [end, unit, factor] = UNITS.find(([ending]) => name.endsWith(ending)) ?? ['', '', 1];
-  const show = (value: number): string => humanise(value * factor, unit);
+  const show = (value: number): string => showFigure(value, name);
   const cells = points.map((_point, index) => {
     const values = trials
       .filter(({ point }) => point === index)
@@ -62,7 +70,7 @@ function figureColumn(name: string, points: readonly Point[], trials: readonly R
     const { median, min, max } = spreadOf(values);
     return min === max ? show(median) : `${show(median)} (${show(min)}–${show(max)})`;
   });
-  return { head: name.slice(0, name.length - end.length).replaceAll('_', ' '), cells };
+  return { head: figureName(name), cells };
 }
 
 /** Every block has the fixed columns, and at least one other. */
@@ -70,7 +78,8 @@ function blocksOf(fixed: readonly Column[], columns: readonly Column[], width: n
   const blocks: string[] = [];
   let inBlock: Column[] = [];
   for (const column of columns) {
-    const isTooWide = widthOf([...fixed, ...inBlock, column]) > width;
+    const lines = tableOf([...fixed, ...inBlock, column]).split('\n');
+    const isTooWide = lines.some(({ length }) => length > width);
     if (isTooWide && inBlock.length > 0) {
       blocks.push(tableOf([...fixed, ...inBlock]));
       inBlock = [];
@@ -78,14 +87,6 @@ function blocksOf(fixed: readonly Column[], columns: readonly Column[], width: n
     inBlock.push(column);
   }
   return [...blocks, tableOf([...fixed, ...inBlock])];
-}
-
-function widthOf(columns: readonly Column[]): number {
-  return Math.max(
-    ...tableOf(columns)
-      .split('\n')
-      .map(({ length }) => length),
-  );
 }
 
 function tableOf(columns: readonly Column[]): string {

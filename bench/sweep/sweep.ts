@@ -4,16 +4,15 @@
  *   points × repeats ──▶ order ──▶ trial, trial, trial … ──▶ table
  *                                    └──▶ results.csv, run.json, histograms/ ──▶ report.html
  */
-
+import { interruptible } from '../../cli/interrupts.ts';
 import type { ProgressStream } from '../../cli/run/progress.ts';
 import type { writeReport } from '../report/write-report.ts';
-import { beginRun, type GrowingRun } from './begin-run.ts';
+import { beginRun, type GrowingRun, type RunPlan } from './begin-run.ts';
 import { labelOf, varyingKnobs } from './points.ts';
 import type { ResultsFolder } from './results-folder.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
 import { SweepProgress } from './sweep-progress.ts';
 import { concludeSweep, introduceSweep } from './sweep-summary.ts';
-import type { Point } from './trial.ts';
 import { orderTrials, type PlannedTrial } from './trial-order.ts';
 import { runTrial, type TrialOutcome } from './trial-runner.ts';
 
@@ -25,24 +24,13 @@ const SEED_END = 2 ** 32;
 /** Of a table that no terminal shows. */
 const COLUMNS_USUAL = 120;
 
-export interface Sweep {
-  readonly points: readonly Point[];
-  /** Of each trial. */
-  readonly seconds: number;
-  /** Trials of each point. */
-  readonly repeats: number;
-  /** Operations per second of all clients together, begun by the clock; undefined: as fast as they go. */
-  readonly rate?: number;
+export interface Sweep extends RunPlan {
   /** For all that is found. */
   readonly folder?: ResultsFolder;
   /** Writes report.html at the end; undefined: that of the sweep alone. */
   readonly report?: typeof writeReport;
   /** Of the order in which the trials run. */
   readonly seed?: number;
-  /** `T5`: an experiment of a paper. */
-  readonly paper?: string;
-  /** The command line, without the program. */
-  readonly command: readonly string[];
 }
 
 /** Where a sweep runs; a test has places of its own. */
@@ -64,11 +52,7 @@ export interface SweepPlace {
 export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<number> {
   const { print = console.log, progress: stream = process.stderr } = place;
   const { folder } = sweep;
-  const stop = new AbortController();
-  // A second interrupt has its usual effect.
-  const onInterrupt = (): void => stop.abort();
-  for (const signal of INTERRUPTS) process.once(signal, onInterrupt);
-  try {
+  return interruptible(INTERRUPTS, async (stop) => {
     const seed = sweep.seed ?? Math.floor(Math.random() * SEED_END);
     // The line that repeats it.
     const { command: given } = sweep;
@@ -78,16 +62,14 @@ export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<nu
     await folder?.write(run);
     const order = orderTrials(sweep.points.length, sweep.repeats, seed);
     using progress = new SweepProgress(stream, order.length);
-    const failures = await runTrials({ run, order, folder, progress, place, stop: stop.signal });
+    const failures = await runTrials({ run, order, folder, progress, place, stop });
     progress[Symbol.dispose]();
     print(concludeSweep(run, process.stdout.columns || COLUMNS_USUAL));
     const isReported = folder === undefined || (await report(sweep, folder, run, progress));
     if (folder !== undefined) print(`\nwritten to ${folder.path}`);
-    if (stop.signal.aborted) return EXIT_INTERRUPTED;
+    if (stop.aborted) return EXIT_INTERRUPTED;
     return failures > 0 || !isReported ? EXIT_FAILED : 0;
-  } finally {
-    for (const signal of INTERRUPTS) process.off(signal, onInterrupt);
-  }
+  });
 }
 
 /** Whether there is one: without it, the files are still what was measured. */

@@ -4,7 +4,6 @@
  */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { Workload } from '../workloads/workloads.ts';
 import { loadWorkloads } from './load-workloads.ts';
 import type { Guarded } from './orphan-worker.ts';
 import type { Trial, TrialResult } from './trial.ts';
@@ -51,19 +50,15 @@ async function serve(order: TrialOrder): Promise<void> {
 
 async function answer({ trial, workloads }: TrialOrder): Promise<TrialAnswer> {
   try {
-    const workload = await findWorkload(trial.point.workload, workloads);
+    const name = trial.point.workload;
+    const workload = (await loadWorkloads(workloads)).find((one) => one.name === name);
+    if (workload === undefined) throw new Error(`there is no workload ${name}`);
     const result = await workload.run(trial);
     const { user, system } = process.cpuUsage();
     return { result, cpuMs: (user + system) / 1000 };
   } catch (error) {
     return { error: describe(error) };
   }
-}
-
-async function findWorkload(name: string, url: string | undefined): Promise<Workload> {
-  const workload = (await loadWorkloads(url)).find((one) => one.name === name);
-  if (workload === undefined) throw new Error(`there is no workload ${name}`);
-  return workload;
 }
 
 /** One line; with the place, where the message alone does not say what is wrong. */

@@ -9,6 +9,7 @@ import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Projection, ProjectionMap } from '../../actors/projection.ts';
 import type { Tango } from '../../index.ts';
+import { nameUnits } from '../../runtime/dashboard/log-changes.ts';
 import { processMs, type ServiceMarks, SILENCE_MS_MIN } from './silences.ts';
 import { homeOf, latestProjection, untilWhole } from './whole-log.ts';
 
@@ -175,10 +176,6 @@ function fateOf(memory: LogMemory, dead: Dead, answer: Projection): string {
   const left = guests.filter((guest) => !map.has(guest));
   if (left.length > 0) parts.push(`${nameUnits(left)} replaced by a spare`);
   return parts.join('; ');
-}
-
-function nameUnits(units: readonly UnitId[]): string {
-  return `${units.length === 1 ? 'unit' : 'units'} ${units.join(', ')}`;
 }
 
 function nameOf(memory: LogMemory, actor: number): string {

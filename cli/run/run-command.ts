@@ -10,6 +10,7 @@ import { count, grouped } from '../text/counted-words.ts';
 import {
   type Bounds,
   bytesOption,
+  flagOf,
   integerOption,
   numberOption,
   showBytes,
@@ -194,8 +195,7 @@ function checkWorkload(workload: RunFlags['workload'], isGiven: (name: string) =
     if (other === workload) continue;
     const name = OPTIONS_OF[other].find(isGiven);
     if (name === undefined) continue;
-    const flag = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-    throw new UsageError(`${flag} is for --workload=${other}: --workload=${workload}`);
+    throw new UsageError(`${flagOf(name)} is for --workload=${other}: --workload=${workload}`);
   }
 }
 

@@ -61,14 +61,15 @@ export class RunThreads<
     await this.#tellAll((control) => control.attached());
   }
 
-  /** Asks one thread. */
+  /** If the thread has exited, the error that it threw says more than the fact that it is gone. */
   ask<T>(thread: number, question: (control: Controlled<Control>) => Promise<T>): Promise<T> {
-    return this.#answered(question(this.#threads[thread].control));
+    const answer = question(this.#threads[thread].control);
+    return answer.catch((error) => Promise.reject(this.#failure ?? error));
   }
 
   /** Asks every thread: one promise each. */
   askAll<T>(question: (control: Controlled<Control>) => Promise<T>): Promise<T>[] {
-    return this.#threads.map(({ control }) => this.#answered(question(control)));
+    return this.#threads.map((_, thread) => this.ask(thread, question));
   }
 
   /** Ends a round: every thread stops once everything it has under way is done. */
@@ -144,14 +145,5 @@ export class RunThreads<
       });
     });
     return { worker, control: connectControl<Control>(port1, name, exited), exited };
-  }
-
-  /** If a thread has exited, the error that it threw says more than the fact that it is gone. */
-  async #answered<T>(answer: Promise<T>): Promise<T> {
-    try {
-      return await answer;
-    } catch (error) {
-      throw this.#failure ?? error;
-    }
   }
 }

@@ -1,5 +1,4 @@
 /** Writes all objects of a store as lines of JSON (docs/store-tools.md). */
-
 import type { StoreShape } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
@@ -27,15 +26,22 @@ export function exportStore(
   write: (text: string) => Promise<void>,
 ): Promise<Exported> {
   return withStored(directory, async (at, tango, { shape }) => {
-    const chunks = new Chunks(write);
     const objects = at.named().filter((object) => !isLocks(object));
     const missing: string[] = [];
     const leftOut = ({ name, type }: NamedObject, { message }: Error): void => {
       missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
     };
     const lines = exportLines({ source: at, objects, sizes: sizesFor(shape, tango), leftOut });
-    for await (const line of lines) await chunks.add(line);
-    await chunks.end();
+    let chunk = '';
+    for await (const line of lines) {
+      // BEFORE they are joined: two lines together may be longer than a string can be.
+      if (chunk.length + line.length > CHUNK_LENGTH) {
+        await write(chunk);
+        chunk = '';
+      }
+      chunk += line;
+    }
+    await write(chunk);
     let otherEntries = 0;
     for await (const { streams } of tango.log.entries()) {
       if (streams.some((stream) => stream < DIRECTORY_ID)) otherEntries++;
@@ -52,32 +58,4 @@ function sizesFor(shape: StoreShape, { handle }: Tango): Fields {
   // What fills a log does not leave room for a checkpoint.
   const logBytes = needed > shape.logBytes ? Math.min(2 * needed, UNIT_BYTES_MAX) : shape.logBytes;
   return { logBytes, entryBytesMax, storageUnits, replicas, backpointers };
-}
-
-/** Lines are short: one call for many of them. */
-class Chunks {
-  readonly #write: (text: string) => Promise<void>;
-  #texts: string[] = [];
-  #length = 0;
-
-  constructor(write: (text: string) => Promise<void>) {
-    this.#write = write;
-  }
-
-  async add(line: string): Promise<void> {
-    this.#texts.push(line);
-    this.#length += line.length;
-    if (this.#length >= CHUNK_LENGTH) await this.end();
-  }
-
-  async end(): Promise<void> {
-    const texts = this.#texts;
-    this.#texts = [];
-    this.#length = 0;
-    // Two lines together may be longer than a string can be.
-    if (texts.length === 1) return this.#write(texts[0]);
-    const last = texts.pop();
-    if (texts.length > 0) await this.#write(texts.join(''));
-    if (last !== undefined) await this.#write(last);
-  }
 }

@@ -1,9 +1,10 @@
 /** Makes a store from the lines of an export (docs/store-tools.md): all of it, or nothing. */
-import { existsSync, rmdirSync, rmSync } from 'node:fs';
+import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
 import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
+import { hasStore } from '../../runtime/journal/store-directory.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
 import { show } from '../../runtime/log/arguments.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
@@ -69,7 +70,7 @@ export async function importStore(
 }
 
 function checkEmpty(path: string): void {
-  if (!existsSync(join(path, STORE_NAME))) return;
+  if (!hasStore(path)) return;
   const text = 'the directory has a store already, and an import makes a new one';
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: directory=${path}`);
 }
@@ -181,14 +182,13 @@ class NewObjects {
   /** Waits if too much is under way. */
   async take({ number: line, length, fields: all }: ReadLine): Promise<void> {
     const { object: name, class: className, ...fields } = all;
-    const begun = await this.#objectOf(line, name, className, fields);
+    const refuse = (error: Error) => Promise.reject(wrongLine(line, error));
+    const begun = await this.#objectOf(line, name, className, fields).catch(refuse);
     begun.line = line;
     this.lines++;
     if (Object.keys(fields).length === 0) return;
     const take = async (): Promise<unknown> => begun.object.take(fields);
-    const taken = take().catch((error) => {
-      throw wrongLine(line, error as Error);
-    });
+    const taken = take().catch(refuse);
     // It is waited for later.
     taken.catch(() => {});
     this.#pending.push(taken);
@@ -218,25 +218,20 @@ class NewObjects {
     const pending = this.#pending;
     this.#pending = [];
     this.#pendingLength = 0;
-    // In their order, so that the first line that is wrong is told.
+    // In their order, so that the first line that is wrong is reported.
     for (const one of pending) await one;
   }
 
   async #objectOf(line: number, name: unknown, type: unknown, fields: Fields): Promise<Begun> {
     if (typeof name !== 'string' || typeof type !== 'string') {
-      throw wrongLine(line, new LineError('a line has "object" and "class", both of them texts'));
+      throw new LineError('a line has "object" and "class", both of them texts');
     }
     const known = this.#begun.get(name);
     if (known?.className === type) return known;
     if (known !== undefined) {
-      const text = `${show(name)} is of class ${show(known.className)} in the lines before`;
-      throw wrongLine(line, new LineError(text));
+      throw new LineError(`${show(name)} is of class ${show(known.className)} in the lines before`);
     }
-    const begin = async (): Promise<NewObject> =>
-      classOfLine(type, fields).begin(this.#tango, name);
-    const object = await begin().catch((error) => {
-      throw wrongLine(line, error as Error);
-    });
+    const object = await classOfLine(type, fields).begin(this.#tango, name);
     const begun = { className: type, object, line };
     this.#begun.set(name, begun);
     return begun;

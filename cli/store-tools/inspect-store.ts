@@ -1,5 +1,6 @@
 /** What is in a store, for people and for programs. */
-
+import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
+import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { FORMAT, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
@@ -15,11 +16,7 @@ export interface StoreReport {
   readonly fileBytes: number;
   readonly shape: StoreShape;
   /** The process that has the store open; null: there is none. What follows is known only then. */
-  readonly openIn: {
-    readonly pid?: number;
-    readonly host?: string;
-    readonly since?: string;
-  } | null;
+  readonly openIn: Omit<DirectoryHolder, 'machine'> | null;
   readonly log?: LogReport;
   readonly objects?: readonly ObjectReport[];
 }
@@ -46,18 +43,14 @@ export interface ObjectReport {
 
 /** Rejects as withStored, but not if the store is open elsewhere. */
 export async function inspectStore(directory: string): Promise<StoreReport> {
-  const store = ReadOnlyStore.open(directory);
-  try {
-    const { shape, bytes: fileBytes } = store;
-    const facts = { directory: store.directory, format: FORMAT, fileBytes, shape };
-    const holder = await store.holder();
-    if (holder === undefined) return { ...facts, openIn: null, ...(await contentsOf(directory)) };
-    const { pid, host, since } = holder;
-    const openIn = { ...(pid && { pid }), ...(host && { host }), ...(since && { since }) };
-    return { ...facts, openIn };
-  } finally {
-    store.close();
-  }
+  using store = new ReadOnlyStore(directory);
+  const { shape, bytes: fileBytes } = store;
+  const facts = { directory: store.directory, format: FORMAT, fileBytes, shape };
+  const holder = await holderOf(store.directory);
+  if (holder === undefined) return { ...facts, openIn: null, ...(await contentsOf(directory)) };
+  const { pid, host, since } = holder;
+  const openIn = { ...(pid && { pid }), ...(host && { host }), ...(since && { since }) };
+  return { ...facts, openIn };
 }
 
 function contentsOf(directory: string): Promise<Pick<StoreReport, 'log' | 'objects'>> {

@@ -16,26 +16,18 @@ export async function withStored<T>(
   directory: string,
   use: (at: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
 ): Promise<T> {
-  const store = ReadOnlyStore.open(directory);
-  try {
+  using store = new ReadOnlyStore(directory);
+  await store.checkAlone();
+  await using tango = await openLargeEnough(store).catch(async (error: unknown) => {
+    // What looks damaged may be what another process is writing.
     await store.checkAlone();
-    const tango = await openLargeEnough(store).catch(async (error: unknown) => {
-      // What looks damaged may be what another process is writing.
-      await store.checkAlone();
-      throw error;
-    });
-    try {
-      // Another process may have opened it while it was read.
-      await store.checkAlone();
-      const at = await tango.at(tango.log.tailSync());
-      assert(at instanceof Snapshot, 'a log has snapshots');
-      return await use(at, tango, store);
-    } finally {
-      await tango.close();
-    }
-  } finally {
-    store.close();
-  }
+    throw error;
+  });
+  // Another process may have opened it while it was read.
+  await store.checkAlone();
+  const at = await tango.at(tango.log.tailSync());
+  assert(at instanceof Snapshot, 'a log has snapshots');
+  return await use(at, tango, store);
 }
 
 /** The store may have been open with more memory than it was made with. */
@@ -54,8 +46,7 @@ async function openLargeEnough(store: ReadOnlyStore): Promise<Tango> {
     };
     try {
       // The store stays open: it is read again if there was no room.
-      const close = async (): Promise<void> => {};
-      return await openWith(Tango, options, { fill: (memory) => store.fill(memory), close });
+      return await openWith(Tango, options, { fill: (memory) => store.fill(memory) });
     } catch (error) {
       const isTooSmall = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
       if (!isTooSmall || units >= UNITS_MAX) throw error;

@@ -40,22 +40,13 @@ export function wordOption<W extends string>(
   };
 }
 
-const UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  k: 2 ** 10,
-  kib: 2 ** 10,
-  m: 2 ** 20,
-  mib: 2 ** 20,
-  g: 2 ** 30,
-  gib: 2 ** 30,
-};
+const UNITS = ['', 'KiB', 'MiB', 'GiB'];
 
 /** Bytes, such as 65536, 64KiB, 256MiB or 1GiB. */
 export function bytesOption(name: string, { min, max }: Bounds): (text: string) => number {
   return (text) => {
-    const [, digits, unit] = /^(\d+) ?([a-z]*)$/i.exec(text) ?? [];
-    const value = Number(digits) * (UNITS[unit?.toLowerCase()] ?? Number.NaN);
+    const [, digits, unit = 'b'] = /^(\d+) ?(?:b|([kmg])(?:ib)?)?$/i.exec(text) ?? [];
+    const value = Number(digits) * 1024 ** 'bkmg'.indexOf(unit.toLowerCase());
     if (value >= min && value <= max) return value;
     const range = `from ${showBytes(min)} to ${showBytes(max)}`;
     throw new UsageError(`${name} must be a size ${range}, such as 256MiB: ${name}=${text}`);
@@ -64,12 +55,11 @@ export function bytesOption(name: string, { min, max }: Bounds): (text: string) 
 
 /** In the largest unit that gives a whole number: 64KiB. */
 export function showBytes(bytes: number): string {
-  for (const [unit, size] of [
-    ['GiB', 2 ** 30],
-    ['MiB', 2 ** 20],
-    ['KiB', 2 ** 10],
-  ] as const) {
-    if (bytes >= size && bytes % size === 0) return `${bytes / size}${unit}`;
-  }
-  return String(bytes);
+  const power = [3, 2, 1].find((one) => bytes > 0 && bytes % 1024 ** one === 0) ?? 0;
+  return `${bytes / 1024 ** power}${UNITS[power]}`;
+}
+
+/** `entryBytes` is `--entry-bytes`. */
+export function flagOf(name: string): string {
+  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import type { LogFigures } from '../../runtime/dashboard/log-figures.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
+import type { ProgressStream } from '../run/progress.ts';
 import { figuresAddress, figuresFrom } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
 
@@ -17,12 +18,7 @@ const SILENCE_MS_MAX = 3000;
 const SILENT = 'no answer: the thread that serves the dashboard is busy';
 
 /** Where it is shown: standard output, or what a test has instead. */
-export interface Terminal {
-  readonly isTTY?: boolean;
-  readonly rows?: number;
-  readonly columns?: number;
-  write(text: string): unknown;
-}
+export type Terminal = ProgressStream & { readonly rows?: number };
 
 export function topCommand(): Command {
   return new Command('top')

@@ -11,8 +11,8 @@ import { TangoError } from '../../actors/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { LogToCopy } from '../journal/backup.ts';
-import { KeptStore } from '../journal/kept-store.ts';
 import { StoreMove } from '../journal/moved-store.ts';
+import { hasStore } from '../journal/store-directory.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { copyEntry, type Position } from '../log/log-entry.ts';
 import { Look } from '../log/look.ts';
@@ -45,7 +45,7 @@ const NOTHING: ClusterEntry = {
 /** Whether a store still has to be opened to move its log. Throws if that may be elsewhere already. */
 export function isStillIn(directory: string, etcd: EtcdOptions): boolean {
   const { prefix } = checkEtcdOptions(etcd);
-  return KeptStore.isIn(directory) && !new StoreMove(directory, prefix).isOver;
+  return hasStore(directory) && !new StoreMove(directory, prefix).isOver;
 }
 
 /**

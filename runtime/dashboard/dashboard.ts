@@ -14,7 +14,8 @@
  * request for another host is refused, and no other origin may read an answer.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { once } from 'node:events';
+import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { TangoError } from '../../actors/tango-error.ts';
 import { apart, performance, unheldDelay } from '../../shared-memory/real-time.ts';
@@ -78,10 +79,19 @@ export async function openDashboard(
   const port = checkInteger('port', options.port ?? 0, 0, PORT_MAX);
   const secret = randomBytes(SECRET_BYTES).toString('hex');
   const server = dashboardServer(new Viewers({ ...source, clock: performance }), objects, secret);
-  await listen(server, port);
+  // A listener shared by the processes of a cluster would not be in this one.
+  server.listen({ host: ADDRESS, port, exclusive: true });
+  await once(server, 'listening').catch((cause: Error) => {
+    const text = `port must be one that is free, and that this process may use: port=${port}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}`, { cause });
+  });
+  server.unref();
   let ended: Promise<void> | undefined;
   const close = (): Promise<void> => {
-    ended ??= apart(() => endOf(server));
+    ended ??= apart(async () => {
+      server.close().closeAllConnections();
+      await once(server, 'close');
+    });
     left.removeEventListener('abort', close);
     return inTurns(ended);
   };
@@ -94,25 +104,6 @@ export async function openDashboard(
   const dashboard = { url, dataUrl: `${url}${secret}/`, close, [Symbol.asyncDispose]: close };
   // A program that logs the whole object does not give the secret away.
   return Object.defineProperty(dashboard, 'dataUrl', { enumerable: false });
-}
-
-function endOf(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
-}
-
-async function listen(server: Server, port: number): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', (cause) => {
-      const text = `port must be one that is free, and that this process may use: port=${port}`;
-      reject(new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}`, { cause }));
-    });
-    // A listener shared by the processes of a cluster would not be in this one.
-    server.listen({ host: ADDRESS, port, exclusive: true }, resolve);
-  });
-  server.unref();
 }
 
 export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?: string): Server {
@@ -129,8 +120,10 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
   );
   const data = encodedOnce((figures) => JSON.stringify(figures));
   const server = createServer((request, response) => {
-    const refused = whyRefused(request);
-    if (refused !== undefined) return refuse(response, ...refused);
+    if (!HOST.test(request.headers.host ?? '')) {
+      return refuse(response, 403, 'only localhost and its addresses are answered');
+    }
+    if (request.method !== 'GET') return refuse(response, 405, 'only GET is answered');
     const { path, showsData } = routeOf(request.url ?? '', secret);
     if (path === '/events') return stream(viewers, response, showsData ? dataEvents : events);
     if (path === '/figures') return stream(viewers, response, data);
@@ -150,7 +143,7 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
     refuse(response, 404, 'there is nothing here but /, /events and /figures');
   });
   server.on('connection', (socket) => socket.unref());
-  // A connection that could not be taken, as without a free file: the program must not end for it.
+  // Accepting may fail, as when no file descriptor is left: that must not end the program.
   server.on('error', () => {});
   return server;
 }
@@ -161,13 +154,6 @@ function routeOf(url: string, secret: string | undefined): { path: string; shows
   const isLikeSecret = secret !== undefined && given.length === wanted.length;
   const showsData = isLikeSecret && timingSafeEqual(given, wanted);
   return { path: showsData ? url.slice(wanted.length - 1) : url, showsData };
-}
-
-type Refusal = [status: number, why: string];
-
-function whyRefused({ method, headers }: IncomingMessage): Refusal | undefined {
-  if (!HOST.test(headers.host ?? '')) return [403, 'only localhost and its addresses are answered'];
-  return method === 'GET' ? undefined : [405, 'only GET is answered'];
 }
 
 function refuse(response: ServerResponse, status: number, why: string): void {

@@ -30,8 +30,8 @@ export function describeChange(before: Projection, after: Projection): string {
   const gone = [...old].filter((unit) => !now.has(unit));
   const added = [...now].filter((unit) => !old.has(unit));
   const parts = [
-    ...(gone.length > 0 ? [`without ${units(gone)}`] : []),
-    ...(added.length > 0 ? [`with ${units(added)}`] : []),
+    ...(gone.length > 0 ? [`without ${nameUnits(gone)}`] : []),
+    ...(added.length > 0 ? [`with ${nameUnits(added)}`] : []),
   ];
   if (after.sequencer !== before.sequencer || after.sequencerSince !== before.sequencerSince) {
     parts.push(after.sequencer === NO_SEQUENCER ? 'without a sequencer' : 'a new sequencer');
@@ -49,10 +49,10 @@ export function describeChange(before: Projection, after: Projection): string {
 
 /** What a thread serves: `sequencer, units 0, 1`. */
 export function describeTenants({ roles, units: served }: Tenants): string {
-  return [...roles, ...(served.length > 0 ? [units(served)] : [])].join(', ') || 'idle';
+  return [...roles, ...(served.length > 0 ? [nameUnits(served)] : [])].join(', ') || 'idle';
 }
 
-function units(list: readonly number[]): string {
+export function nameUnits(list: readonly number[]): string {
   return `${list.length === 1 ? 'unit' : 'units'} ${list.join(', ')}`;
 }
 

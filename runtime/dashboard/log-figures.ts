@@ -248,7 +248,7 @@ interface Viewer {
   end(): void;
 }
 
-/** What looks at the log: it is read once a second for all viewers, and not at all without one. */
+/** The log is read once a second for all viewers, and not at all without one. */
 export class Viewers {
   readonly #source: FiguresSource;
   readonly #viewers = new Set<Viewer>();
@@ -290,7 +290,7 @@ export class Viewers {
         await unheldDelay(LOOK_MS, looking.signal);
       }
     } catch {
-      // The program that is looked at must not end for any error here. The page tells it.
+      // No error here may end the program that is being watched. The page reports it.
       this.#latest = undefined;
       for (const viewer of this.#viewers) viewer.end();
       this.#viewers.clear();

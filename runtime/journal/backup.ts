@@ -7,8 +7,8 @@ import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
-import { takeDirectory, unusable } from './store-directory.ts';
-import { beginStore, hasStore, nameStore, removeUnnamed, type StoreFile } from './store-file.ts';
+import { hasStore, takeDirectory, unusable } from './store-directory.ts';
+import { beginStore, nameStore, removeUnnamed, type StoreFile } from './store-file.ts';
 import { ID_END, shapeOf } from './store-shape.ts';
 
 export interface LogToCopy {
@@ -21,7 +21,7 @@ export interface LogToCopy {
 export async function backUp(log: LogToCopy, directory: string): Promise<Position> {
   const { path, lock, folder } = await takeDirectory(directory);
   try {
-    if (hasStore(folder)) throw new Error('there is a store already');
+    if (hasStore(path)) throw new Error('there is a store already');
     const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
     try {
       const end = await log.run(copy(log, store));

@@ -29,25 +29,9 @@ export class DiskFolder implements JournalFolder {
     this.#platform = platform;
   }
 
-  open(name: string): JournalFile | undefined {
-    return unlessMissing(() => this.#open(name, 'r+'));
-  }
-
-  /** As open, for a file that this process may not be allowed to write: every write fails. */
-  openToRead(name: string): JournalFile | undefined {
-    return unlessMissing(() => this.#open(name, 'r'));
-  }
-
-  /** When the file was last written, in milliseconds since the epoch; undefined: there is none. */
-  writtenMs(name: string): number | undefined {
-    return unlessMissing(() => {
-      const file = this.#system.openSync(join(this.#path, name), 'r');
-      try {
-        return this.#system.fstatSync(file).mtimeMs;
-      } finally {
-        this.#system.closeSync(file);
-      }
-    });
+  /** With 'r', for a file that this process may not be allowed to write, every write fails. */
+  open(name: string, flags: 'r' | 'r+' = 'r+'): JournalFile | undefined {
+    return unlessMissing(() => this.#open(name, flags));
   }
 
   create(name: string): JournalFile {
@@ -152,6 +136,16 @@ function assertPlace(at: number): void {
   assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
 }
 
+/** When the file was last written. It is opened, because NFS may otherwise answer from its cache. */
+export function writtenMs(path: string): number {
+  const file = fs.openSync(path, 'r');
+  try {
+    return fs.fstatSync(file).mtimeMs;
+  } finally {
+    fs.closeSync(file);
+  }
+}
+
 /** Returns the outermost that was made. Node's own call never returns where none can be, as in `/proc`. */
 export function makeFolder(path: string): string | undefined {
   const isThere = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
@@ -195,7 +189,7 @@ export function leadsTo(path: string, { dev, ino }: FileIdentity): boolean {
   return there?.ino === ino && there.dev === dev;
 }
 
-function unlessMissing<T>(call: () => T): T | undefined {
+export function unlessMissing<T>(call: () => T): T | undefined {
   try {
     return call();
   } catch (error) {

@@ -7,11 +7,12 @@
  * The kernel answers at the socket for as long as the holder lives, even if its event loop is blocked. Where
  * there is no answer, as from another machine, a holder is dead once it has stopped touching its file.
  */
-import { closeSync, fstatSync, lstatSync, openSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { closeSync, lstatSync, openSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { type DirectoryHolder, machine, readHolder } from './directory-holder.ts';
+import { writtenMs } from './disk-folder.ts';
 
 const LOOK_MS = 200;
 /** Long enough for a holder whose disk or garbage collector keeps it from its timers. */
@@ -78,21 +79,11 @@ function errorAt(path: string): Promise<string | undefined> {
 }
 
 async function isTouched(path: string, quietMs: number): Promise<boolean> {
-  const touchedMs = timeOf(path);
+  const touchedMs = writtenMs(path);
   // Looks are counted, and not the time: a process that was stopped meanwhile has to look again.
   for (let leftMs = quietMs; leftMs > 0; leftMs -= LOOK_MS) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-    if (timeOf(path) !== touchedMs) return true;
+    if (writtenMs(path) !== touchedMs) return true;
   }
   return false;
-}
-
-/** When a file was touched. It is opened because NFS may otherwise tell what it remembers. */
-function timeOf(path: string): number {
-  const fd = openSync(path, 'r');
-  try {
-    return fstatSync(fd).mtimeMs;
-  } finally {
-    closeSync(fd);
-  }
 }

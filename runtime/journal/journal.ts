@@ -54,7 +54,6 @@ export class Journal implements Actor {
   #requests: Request[] = [];
   /** Positions trimmed by themselves that the disk has otherwise. */
   readonly #trimmed = new Set<number>();
-  #context: ActorContext | undefined;
   #pauseMs = HOLE_MS;
   /** A timer cannot be taken back: one at a time, */
   #stepsSoon = false;
@@ -77,7 +76,6 @@ export class Journal implements Actor {
   }
 
   start(context: ActorContext): void {
-    this.#context = context;
     this.#client.start(context);
     // Some positions may be junk on disk that a thread is still about to write.
     if (this.#client.memory.sequencer.refused() === JOURNAL_ENDED) this.#failure = JOURNAL_ENDED;
@@ -110,8 +108,8 @@ export class Journal implements Actor {
   }
 
   /**
-   * The log is closed, and no caller writes the file any more: nothing is appended, and what no thread has
-   * finished is nothing.
+   * The log is closed, and no caller writes the file any more: nothing is appended, and unfinished positions
+   * become junk.
    */
   finish(): void {
     // FIRST: threads that are still at it are granted nothing more.
@@ -153,14 +151,14 @@ export class Journal implements Actor {
   #stepSoon(): void {
     if (this.#stepsSoon) return;
     this.#stepsSoon = true;
-    this.#context?.after(0, TIMER_STEP);
+    this.#client.context.after(0, TIMER_STEP);
   }
 
   #lookIn(ms: number): void {
     const atMs = this.#client.context.now() + ms;
     if (atMs >= this.#nextLookMs) return;
     this.#nextLookMs = atMs;
-    this.#context?.after(ms, TIMER_LOOK);
+    this.#client.context.after(ms, TIMER_LOOK);
   }
 
   #step(): void {
@@ -232,15 +230,11 @@ export class Journal implements Actor {
     const { end, window } = new JournalReader(file, STORE_NAME, shape).read();
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
     const batches = new LogBatches(client, shape.segmentBytes);
-    const steps = new JournalStep(
-      client,
-      new JournalWriter(file, shape, end),
-      batches,
-      this.#isInPlace,
-    );
+    const writer = new JournalWriter(file, shape, end);
+    const steps = new JournalStep(client, writer, batches, this.#isInPlace);
     steps.window = window;
-    // The thread before this one may have written a batch, and not told. If all threads wait for positions,
-    // there will be no other that does.
+    // The thread before this one may have written a batch without announcing it. If all threads wait for
+    // positions, no further batch would.
     steps.tell();
     return steps;
   }
@@ -269,7 +263,7 @@ export class Journal implements Actor {
     const nowMs = this.#client.context.now();
     this.#requests = this.#requests.filter((request) => {
       if (!this.#isDone(request) && outcome === SlotOutcome.OK) return nowMs < request.staleMs;
-      this.#context?.send(this.#reply.replyTo(request, request.type + 1, outcome));
+      this.#client.context.send(this.#reply.replyTo(request, request.type + 1, outcome));
       return false;
     });
   }

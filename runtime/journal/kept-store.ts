@@ -1,13 +1,12 @@
 /** The owner's side of a log on disk: one process at a time opens its store, and fills the log from it. */
 
 import { randomInt } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { performance } from '../../shared-memory/real-time.ts';
 import { invalid } from '../log/arguments.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
+import { checkOpenOptions } from '../options/open-options.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter, RUN_BYTES } from './batch.ts';
 import type { FileIdentity } from './disk-folder.ts';
 import { firstWindow } from './grant-windows.ts';
@@ -16,7 +15,7 @@ import { type JournalContents, JournalReader, type JournalTaker } from './journa
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { checkNotMoved } from './moved-store.ts';
 import { Refill } from './refill.ts';
-import { type StoreDirectory, takeDirectory, unusable } from './store-directory.ts';
+import { hasStore, type StoreDirectory, takeDirectory, unusable } from './store-directory.ts';
 import { createStore, openStore, removeUnnamed, STORE_NAME, type StoreFile } from './store-file.ts';
 import { ID_END, type StoreShape, shapeOf } from './store-shape.ts';
 
@@ -31,19 +30,21 @@ export interface Recovered {
 export class KeptStore {
   readonly #directory: StoreDirectory;
   readonly #store: StoreFile | undefined;
-  #file: FileIdentity | undefined;
+  file: FileIdentity | undefined;
 
   private constructor(directory: StoreDirectory) {
     this.#directory = directory;
     this.#store = openStore(directory.folder);
   }
 
-  static isIn(directory: string): boolean {
-    return existsSync(join(directory, STORE_NAME));
-  }
-
   /** Makes the directory if need be. Rejects if the log may have moved, unless the caller `moves` it now. */
-  static async open(directory: string, moves = false): Promise<KeptStore> {
+  static async open(
+    directory: string,
+    options: OpenOptions = {},
+    moves = false,
+  ): Promise<KeptStore> {
+    // Nothing is created for wrong options. Those of a store are checked together with its sizes.
+    if (!hasStore(directory)) checkOpenOptions(options);
     const taken = await takeDirectory(directory);
     try {
       if (!moves) checkNotMoved(taken.folder, taken.path);
@@ -72,25 +73,23 @@ export class KeptStore {
       throw invalid('entryBytesMax', options.entryBytesMax, range);
     }
     const made = { logBytes, storageUnits, replicas, backpointers, entryBytesMax };
-    return { ...made, ...defined(options), directory };
-  }
-
-  get file(): FileIdentity | undefined {
-    return this.#file;
+    const given = Object.entries(options).filter(([, value]) => value !== undefined);
+    return { ...made, ...Object.fromEntries(given), directory };
   }
 
   async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const startedMs = performance.now();
-    const store = this.#storeFor(options);
+    let store: StoreFile | undefined;
     try {
-      this.#file = await this.#directory.lock.holdStore();
+      store = this.#storeFor(options);
+      this.file = await this.#directory.lock.holdStore();
       const { end, cutBytes } = fillFrom(store, memory);
       const ms = performance.now() - startedMs;
       return { positions: end.mark - end.trimMark, cutBytes, ms };
     } catch (error) {
       throw unusable(this.#directory.path, error);
     } finally {
-      store.file.close();
+      store?.file.close();
     }
   }
 
@@ -101,21 +100,17 @@ export class KeptStore {
 
   /** The store that there is; a new one if there is none, or if it was made for a smaller log. */
   #storeFor(options: LogOptions): StoreFile {
-    const { path, folder } = this.#directory;
+    const { folder } = this.#directory;
     const store = this.#store;
-    try {
-      removeUnnamed(folder);
-      const shape = shapeOf(options, randomInt(ID_END));
-      if (store === undefined) return createStore(folder, shape);
-      if (!isLarger(shape, store.shape)) return store;
-      return createStore(folder, shape, (larger) => {
-        const copy = new StoreRewriter(larger);
-        copy.end(new JournalReader(store.file, STORE_NAME, store.shape).read(copy));
-        store.file.close();
-      });
-    } catch (error) {
-      throw unusable(path, error);
-    }
+    removeUnnamed(folder);
+    const shape = shapeOf(options, randomInt(ID_END));
+    if (store === undefined) return createStore(folder, shape);
+    if (!isLarger(shape, store.shape)) return store;
+    return createStore(folder, shape, (larger) => {
+      const copy = new StoreRewriter(larger);
+      copy.end(new JournalReader(store.file, STORE_NAME, store.shape).read(copy));
+      store.file.close();
+    });
   }
 }
 
@@ -155,11 +150,6 @@ function isLarger(shape: StoreShape, than: StoreShape): boolean {
   const bytesOf = (one: StoreShape): number => (one.logBytes * one.storageUnits) / one.replicas;
   const hasLarger = shape.entryBytesMax > than.entryBytesMax || shape.logBytes > than.logBytes;
   return hasLarger || bytesOf(shape) > bytesOf(than);
-}
-
-function defined<T extends object>(options: T): T {
-  const entries = Object.entries(options).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as T;
 }
 
 /** Writes what a reader finds into another store: one for a larger log. */

@@ -1,11 +1,11 @@
-/** A store that is read, and not opened. It takes no lock: checkAlone() notices another that opens it. */
-import { resolve } from 'node:path';
+/** Reads a store without locking it: checkAlone() notices a process that opens it meanwhile. */
+import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import { type DirectoryHolder, lockedBy } from './directory-holder.ts';
+import { lockedBy } from './directory-holder.ts';
 import { holderOf } from './directory-lock.ts';
-import { DiskFolder } from './disk-folder.ts';
+import { DiskFolder, unlessMissing, writtenMs } from './disk-folder.ts';
 import type { JournalFile } from './journal-folder.ts';
 import { type JournalContents, JournalReader } from './journal-reader.ts';
 import type { JournalEnd } from './journal-writer.ts';
@@ -14,46 +14,33 @@ import { placeOf } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readShape, type StoreShape } from './store-shape.ts';
 
-export class ReadOnlyStore {
+export class ReadOnlyStore implements Disposable {
   readonly directory: string;
   readonly shape: StoreShape;
   readonly bytes: number;
-  readonly #folder: DiskFolder;
   readonly #file: JournalFile;
   readonly #writtenMs: number | undefined;
   #contents: JournalContents | undefined;
 
-  private constructor(directory: string, folder: DiskFolder, file: JournalFile) {
-    this.directory = directory;
-    this.#folder = folder;
-    this.#file = file;
-    this.#writtenMs = folder.writtenMs(STORE_NAME);
-    this.bytes = file.size();
-    this.shape = readShape(file, STORE_NAME);
-  }
-
   /** Reads the shape, also of a store that is open elsewhere. ERR_INVALID_ARGUMENT if there is no store. */
-  static open(directory: string): ReadOnlyStore {
-    const path = resolve(directory);
-    const folder = new DiskFolder(path);
-    const file = toRead(folder, path);
+  constructor(directory: string) {
+    this.directory = resolve(directory);
+    this.#file = toRead(this.directory);
     try {
-      return new ReadOnlyStore(path, folder, file);
+      this.#writtenMs = this.#lastWrittenMs();
+      this.bytes = this.#file.size();
+      this.shape = readShape(this.#file, STORE_NAME);
     } catch (error) {
-      file.close();
+      this.#file.close();
       throw error;
     }
   }
 
-  holder(): Promise<DirectoryHolder | undefined> {
-    return holderOf(this.directory);
-  }
-
   /** Rejects with ERR_LOCKED if another process has had the store open: then what was read is void. */
   async checkAlone(): Promise<void> {
-    const holder = await this.holder();
+    const holder = await holderOf(this.directory);
     if (holder !== undefined) throw lockedBy(holder, this.directory);
-    if (this.#folder.writtenMs(STORE_NAME) === this.#writtenMs) return;
+    if (this.#lastWrittenMs() === this.#writtenMs) return;
     const text = 'another process has opened the store while it was read: try again';
     throw new TangoError('ERR_LOCKED', `${text}: directory=${this.directory}`);
   }
@@ -78,15 +65,19 @@ export class ReadOnlyStore {
     return this.#contents;
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#file.close();
+  }
+
+  #lastWrittenMs(): number | undefined {
+    return unlessMissing(() => writtenMs(join(this.directory, STORE_NAME)));
   }
 }
 
-function toRead(folder: DiskFolder, directory: string): JournalFile {
+function toRead(directory: string): JournalFile {
   let file: JournalFile | undefined;
   try {
-    file = folder.openToRead(STORE_NAME);
+    file = new DiskFolder(directory).open(STORE_NAME, 'r');
   } catch (cause) {
     const text = `the store cannot be read: directory=${directory}: ${(cause as Error).message}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });

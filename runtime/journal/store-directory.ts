@@ -1,15 +1,21 @@
 /** The directory of a store, taken by this process alone. */
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './journal-folder.ts';
+import { STORE_NAME } from './store-file.ts';
 import { loadLocks } from './system-lock.ts';
 
 export interface StoreDirectory {
   readonly path: string;
   readonly lock: DirectoryLock;
   readonly folder: DiskFolder;
+}
+
+export function hasStore(directory: string): boolean {
+  return existsSync(join(directory, STORE_NAME));
 }
 
 /** Makes the directory if need be, and locks it: ERR_LOCKED, ERR_INVALID_ARGUMENT, ERR_DISK_FULL. */

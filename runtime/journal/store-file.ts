@@ -1,4 +1,4 @@
-/** The one file of a store: how it comes to be, and how it is found. */
+/** The one file of a store: how it is created and opened. */
 import type { JournalFile, JournalFolder } from './journal-folder.ts';
 import { writeWhole } from './journal-folder.ts';
 import { SEGMENTS_MIN, writeBlank } from './segments.ts';
@@ -12,17 +12,11 @@ export interface StoreFile {
   readonly shape: StoreShape;
 }
 
-export function hasStore(folder: JournalFolder): boolean {
-  const file = folder.open(STORE_NAME);
-  file?.close();
-  return file !== undefined;
-}
-
 /** undefined: the folder has no store. Throws ERR_CORRUPT, ERR_UNSUPPORTED. */
 export function openStore(folder: JournalFolder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
-  return orClose(file, () => {
+  return orClose(file, undefined, () => {
     const shape = readShape(file, STORE_NAME);
     // The process that created it may have ended before its name was on the disk.
     folder.sync();
@@ -37,7 +31,7 @@ export function createStore(
   fill: (store: StoreFile) => void = () => {},
 ): StoreFile {
   const store = beginStore(folder, shape);
-  return orRemove(folder, store.file, () => {
+  return orClose(store.file, folder, () => {
     fill(store);
     nameStore(folder);
     return store;
@@ -47,7 +41,7 @@ export function createStore(
 /** An empty store without a name: opening finds nothing, or the store that was there before. */
 export function beginStore(folder: JournalFolder, shape: StoreShape): StoreFile {
   const file = folder.create(NEW_NAME);
-  return orRemove(folder, file, () => {
+  return orClose(file, folder, () => {
     writeWhole(file, encodeShape(shape), 0);
     writeBlank(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);
     file.sync();
@@ -65,28 +59,18 @@ export function removeUnnamed(folder: JournalFolder): void {
   folder.remove(NEW_NAME);
 }
 
-/** What is not finished may have taken all that was left of the disk. */
-function orRemove<T>(folder: JournalFolder, file: JournalFile, use: () => T): T {
-  try {
-    return orClose(file, use);
-  } catch (error) {
-    orIgnore(() => removeUnnamed(folder));
-    throw error;
-  }
-}
-
-function orClose<T>(file: JournalFile, use: () => T): T {
+/** Closes the file if `use` fails. Removes the unfinished store in `folder`: it may have filled the disk. */
+function orClose<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
   try {
     return use();
   } catch (error) {
-    orIgnore(() => file.close());
+    for (const clean of [() => file.close(), () => folder?.remove(NEW_NAME)]) {
+      try {
+        clean();
+      } catch {
+        // The first error counts. The next process that opens the directory cleans up again.
+      }
+    }
     throw error;
   }
-}
-
-/** The caller throws what went wrong first; the next process that opens the directory cleans up again. */
-function orIgnore(clean: () => void): void {
-  try {
-    clean();
-  } catch {}
 }

@@ -1,5 +1,4 @@
 /** What `open` accepts, with defaults and checks. */
-
 import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
@@ -75,7 +74,7 @@ export interface OpenOptions {
    */
   readonly directory?: string | undefined;
   /**
-   * With `directory`. 'commit' (default): what a promise or a blocking call tells is on the disk. 'later':
+   * With `directory`. 'commit' (default): calls return, or resolve, once the disk has the result. 'later':
    * no call waits for the disk, which follows within a tenth of a second; `flush()` waits for it.
    */
   readonly durability?: Durability | undefined;
@@ -119,12 +118,11 @@ const KEYS = (
 
 /** Throws ERR_INVALID_ARGUMENT with the option's name, its value and the valid range. */
 export function checkOpenOptions(options: OpenOptions): LogOptions {
-  checkObject(options);
   checkKeys('open', options, KEYS);
   checkSignal(options.signal);
   const { sequencer = true } = options;
   if (typeof sequencer !== 'boolean') throw invalid('sequencer', sequencer, 'a boolean');
-  const directory = checkStore(options);
+  const directory = directoryOf(options);
   const { etcd } = options;
   const replicas = checkInteger('replicas', options.replicas ?? 2, 1, REPLICAS_MAX);
   const storageUnits = checkInteger('storageUnits', options.storageUnits ?? 2, 1, 64);
@@ -173,14 +171,13 @@ export function usualThreads(cores: number): number {
 
 /** The directory that is named, if one is. The other options may need what is there. */
 export function directoryOf(options: OpenOptions): string | undefined {
-  checkObject(options);
-  return checkStore(options);
-}
-
-function checkObject(options: unknown): void {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');
   }
+  const { directory, etcd, sequencer } = options;
+  if (directory !== undefined) checkDirectory(directory);
+  if (sequencer !== false || (directory === undefined && etcd === undefined)) return directory;
+  throw new TangoError('ERR_UNSUPPORTED', 'a log that outlives its process needs its sequencer');
 }
 
 export function checkDirectory(directory: unknown): string {
@@ -188,13 +185,6 @@ export function checkDirectory(directory: unknown): string {
     return directory;
   }
   throw invalid('directory', directory, 'the path of a directory');
-}
-
-function checkStore({ directory, etcd, sequencer }: OpenOptions): string | undefined {
-  if (directory === undefined && etcd === undefined) return undefined;
-  if (directory !== undefined) checkDirectory(directory);
-  if (sequencer !== false) return directory;
-  throw new TangoError('ERR_UNSUPPORTED', 'a log that outlives its process needs its sequencer');
 }
 
 function durabilityOf(given: unknown, directory: string | undefined): Durability {

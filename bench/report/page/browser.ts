@@ -7,7 +7,6 @@ export interface PageElement {
   readonly dataset: Record<string, string | undefined>;
   readonly clientWidth: number;
   readonly clientHeight: number;
-  readonly parentElement: PageElement | null;
   readonly classList: { toggle(name: string, force?: boolean): boolean };
   readonly style: Record<string, string>;
   readonly value: string;
@@ -29,8 +28,6 @@ export interface PageElement {
 
 export interface PageEvent {
   readonly target: PageElement;
-  readonly key: string;
-  preventDefault(): void;
 }
 
 export interface PageDocument extends PageElement {

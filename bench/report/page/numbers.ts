@@ -39,15 +39,9 @@ export function showBytes(value: number): string {
 /** `unit` is the end of a figure's name: `us`, `per_s`, `bytes`; anything else is a plain count. */
 export function showValue(value: number, unit: string): string {
   if (!Number.isFinite(value)) return '–';
+  const power = ['ns', 'us', 'ms', 's'].indexOf(unit);
+  if (power >= 0) return showNanoseconds(value * 1000 ** power);
   switch (unit) {
-    case 'ns':
-      return showNanoseconds(value);
-    case 'us':
-      return showNanoseconds(value * 1e3);
-    case 'ms':
-      return showNanoseconds(value * 1e6);
-    case 's':
-      return showNanoseconds(value * 1e9);
     case 'per_s':
       return `${showCount(value)}/s`;
     case 'bytes':

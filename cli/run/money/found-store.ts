@@ -1,7 +1,5 @@
 /** The main job writes into the store that it finds: it has to be its own. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
+import { hasStore } from '../../../runtime/journal/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/tango-map.ts';
 import { isLocks } from '../../../tango-objects/watching/object-info.ts';
 import { withStored } from '../../store-tools/stored-log.ts';
@@ -9,7 +7,7 @@ import { OBJECTS } from './bank.ts';
 
 /** Rejects if the directory has a store with other objects, and as `open`. Changes nothing there. */
 export async function checkFoundStore(directory: string): Promise<void> {
-  if (!existsSync(join(directory, STORE_NAME))) return;
+  if (!hasStore(directory)) return;
   await withStored(directory, async (at) => {
     const foreign = at.named().find((object) => !isLocks(object) && !OBJECTS.test(object.name));
     if (foreign !== undefined) throw notOurs(directory, foreign.name);
