@@ -143,12 +143,12 @@ export function changeNodes(
   return refusal ?? operations.map((one) => changeNode(one, context) as NodeResult);
 }
 
-/** Found on trial, since each change sees those before it. */
+/** Found on trial, since each change sees those before it. Throws for data that cannot be encoded. */
 function firstRefusal(
   operations: readonly NodeOperation[],
   context: NodeContext,
 ): Refusal | undefined {
-  const silent = { ...context, stat: () => undefined, happened: () => {} };
+  const silent = { ...context, happened: () => {} };
   return context.tree.tried(() => {
     for (const [index, operation] of operations.entries()) {
       const result = changeNode(operation, silent);
