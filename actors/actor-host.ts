@@ -40,6 +40,10 @@ interface Peer {
   readonly reclaims: Set<ActorId>;
 }
 
+interface HostedActor extends ActorContext {
+  readonly actor: Actor;
+}
+
 interface ActorHostOptions {
   readonly thread: ThreadIndex;
   readonly threads: ThreadTable;
@@ -54,6 +58,8 @@ interface ActorHostOptions {
 }
 
 export class ActorHost {
+  /** Messages so far. */
+  received = 0;
   readonly #options: ActorHostOptions;
   readonly #threads: ThreadTable;
   readonly #flight: Flight;
@@ -69,7 +75,6 @@ export class ActorHost {
   #membershipNews = false;
   #spilled = 0;
   #flying = false;
-  #received = 0;
   #turns = 0;
 
   constructor(options: ActorHostOptions) {
@@ -79,13 +84,16 @@ export class ActorHost {
     this.#refreshPeers();
   }
 
-  get received(): number {
-    return this.#received;
-  }
-
   add(id: ActorId, actor: Actor): HostedActor {
     assert(this.#actorIndex[id] < 0, 'an actor id is hosted once');
-    const hosted = new HostedActor(this, id, actor);
+    const hosted: HostedActor = {
+      self: id,
+      actor,
+      now: () => performance.now(),
+      random: () => Math.random(),
+      send: (message) => this.send(id, message),
+      after: (delayMs, timer) => this.#timers.add(performance.now() + delayMs, id, timer),
+    };
     this.#actorIndex[id] = this.#actors.length;
     this.#actors.push(hosted);
     actor.start?.(hosted);
@@ -154,10 +162,6 @@ export class ActorHost {
     else encodeMessage(message, peer.sender.words, at);
   }
 
-  after(actor: ActorId, delayMs: number, timer: number): void {
-    this.#timers.add(performance.now() + delayMs, actor, timer);
-  }
-
   #drain(peer: Peer): boolean {
     const { receiver } = peer;
     let taken = 0;
@@ -170,7 +174,7 @@ export class ActorHost {
     }
     if (taken === 0) return false;
     receiver.release();
-    this.#received += taken;
+    this.received += taken;
     return true;
   }
 
@@ -181,7 +185,7 @@ export class ActorHost {
       decodeMessage(this.#message, this.#local.shift()!, 0);
       this.#dispatch(this.#message);
     }
-    this.#received += taken;
+    this.received += taken;
     return taken > 0;
   }
 
@@ -293,32 +297,4 @@ function encoded(message: Message): Int32Array {
   const words = new Int32Array(messageWords(message));
   encodeMessage(message, words, 0);
   return words;
-}
-
-class HostedActor implements ActorContext {
-  readonly self: ActorId;
-  readonly actor: Actor;
-  readonly #host: ActorHost;
-
-  constructor(host: ActorHost, id: ActorId, actor: Actor) {
-    this.#host = host;
-    this.self = id;
-    this.actor = actor;
-  }
-
-  now(): number {
-    return performance.now();
-  }
-
-  random(): number {
-    return Math.random();
-  }
-
-  send(message: Message): void {
-    this.#host.send(this.self, message);
-  }
-
-  after(delayMs: number, timer: number): void {
-    this.#host.after(this.self, delayMs, timer);
-  }
 }

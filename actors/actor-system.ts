@@ -4,7 +4,7 @@
  * nothing any more.
  */
 import { existsSync, statSync } from 'node:fs';
-import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
+import { MessageChannel, type Worker } from 'node:worker_threads';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { clearTimeout, setTimeout, unheldDelay } from '../shared-memory/real-time.ts';
@@ -148,9 +148,15 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const { port1, port2 } = new MessageChannel();
     const workerData = { buffers, thread, control: port2, ...extra };
     const name = `tangolog actors ${thread}`;
-    const worker = this.#started(thread, port1, () =>
-      startThread(entry, { name, workerData, transferList: [port2] }),
-    );
+    let worker: Worker;
+    try {
+      worker = startThread(entry, { name, workerData, transferList: [port2] });
+    } catch (error) {
+      // The system has no room for a thread: nothing is left behind.
+      port1.close();
+      threads.release(thread);
+      throw error;
+    }
     const incarnation = threads.incarnation(thread);
     let failure: unknown;
     worker.on('error', (error) => {
@@ -167,17 +173,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     });
     const control = connectControl<ActorThreadControl>(port1, name, exited);
     this.#threads[thread] = { thread, worker, control, exited };
-  }
-
-  /** Leaves nothing behind when the system has no room for a thread: that throws. */
-  #started(thread: ThreadIndex, port: MessagePort, start: () => Worker): Worker {
-    try {
-      return start();
-    } catch (error) {
-      port.close();
-      this.#options.memory.threads.release(thread);
-      throw error;
-    }
   }
 
   #onExit(thread: ThreadIndex, incarnation: number, error: TangoError): void {

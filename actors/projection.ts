@@ -166,15 +166,15 @@ export class ProjectionMap {
   }
 
   /** What a trim of all below `position` means: per unit the address below which all goes. Heads first. */
-  prefixAddresses(position: number): { unit: UnitId; address: number }[] {
+  prefixAddresses(position: number, unitsOf = (chain: readonly UnitId[]) => chain) {
     const addresses: { unit: UnitId; address: number }[] = [];
     for (const { from, to, extents } of this.#ranges) {
       const n = extents.length;
       const end = Math.min(position, to ?? position) - from;
       for (const [i, { chain, start }] of extents.entries()) {
         const rows = rowsBefore(end, i, n);
-        if (rows === 0) continue;
-        for (const unit of chain) addresses.push({ unit, address: start + rows });
+        if (rows === 0 || chain.length === 0) continue;
+        for (const unit of unitsOf(chain)) addresses.push({ unit, address: start + rows });
       }
     }
     return addresses;

@@ -13,7 +13,7 @@ import {
 } from '../shared-memory/thread-table.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import { newAddress, type SocketAddress } from './local-socket.ts';
-import { type MonitorPlace, Watched, WatchServer } from './watch.ts';
+import { type MonitorPlace, Watched, watchThreads } from './watch.ts';
 
 const DEADLINE_MS = 10_000;
 const THREADS = 6;
@@ -30,10 +30,10 @@ const THREAD = `
   const { watch, table, address, buffer, thread, incarnation, busy } = workerData;
   setInterval(() => {}, 1 << 30);
   (async () => {
-    const { Watched, WatchServer } = await import(watch);
+    const { Watched, watchThreads } = await import(watch);
     const { ThreadTable } = await import(table);
     const place = { address, threads: new ThreadTable(buffer), monitor: 0 };
-    if (thread === undefined) await new WatchServer(place).listening;
+    if (thread === undefined) await watchThreads(place);
     else globalThis.watched = new Watched(place, thread, incarnation);
     if (thread !== undefined) {
       globalThis.watched.introduced.then(() => new ThreadTable(buffer).beat(thread));
@@ -234,7 +234,7 @@ watching('misses no death once a thread is introduced, which takes a monitor', a
   const victim = await watched(bench, 2);
   await aWhile();
   assert.is(table.heartbeat(2), 0, 'no monitor listens yet');
-  await new WatchServer(bench.place).listening;
+  await watchThreads(bench.place);
   // This event loop, the monitor's, does not turn between the introduction and the death.
   while (table.heartbeat(2) === 0);
   assert.is(table.heartbeat(2), 1, 'it is introduced');
@@ -265,8 +265,8 @@ watching('begins while the monitor before still holds its path', async () => {
 watching('tells when the system lets no monitor listen', async () => {
   const bench = fresh();
   const address = { ...bench.address, path: '/no/such/folder/socket' };
-  const server = new WatchServer({ ...bench.place, address });
-  const code = await server.listening.then(
+  const server = watchThreads({ ...bench.place, address });
+  const code = await server.then(
     () => 'it listens',
     (error) => error.code,
   );

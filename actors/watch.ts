@@ -42,20 +42,10 @@ function pathOf({ address, threads, monitor }: MonitorPlace): string {
   return `${address.path}-${threads.incarnation(monitor)}`;
 }
 
-/** The monitor's side, for as long as its thread lives. */
-export class WatchServer {
-  readonly #place: MonitorPlace;
-  /** Rejects with ERR_UNSUPPORTED when the system does not allow it. */
-  readonly listening: Promise<void>;
-
-  constructor(place: MonitorPlace) {
-    this.#place = place;
-    const server = createServer((socket) => this.#admit(socket));
-    this.listening = listen(server, pathOf(place));
-  }
-
-  #admit(socket: Socket): void {
-    const { address, threads } = this.#place;
+/** The monitor's side, for as long as its thread lives. ERR_UNSUPPORTED when the system does not allow it. */
+export function watchThreads(place: MonitorPlace): Promise<void> {
+  const { address, threads } = place;
+  const server = createServer((socket) => {
     socket.unref();
     socket.on('error', () => socket.destroy());
     readLine(socket, (line) => {
@@ -68,7 +58,8 @@ export class WatchServer {
       });
       socket.resume();
     });
-  }
+  });
+  return listen(server, pathOf(place));
 }
 
 function parse(line: string): Introduction | undefined {

@@ -8,7 +8,7 @@ import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import type { ActorId } from '../actors/message.ts';
 import { gatewayThread, journalThread } from '../actors/placement.ts';
-import { monitorPlace, Watched, WatchServer } from '../actors/watch.ts';
+import { monitorPlace, Watched, watchThreads } from '../actors/watch.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
@@ -34,7 +34,7 @@ async function start(): Promise<void> {
   const memory = new LogMemory(data.buffers);
   const monitor = monitorPlace(memory, data.watch);
   // FIRST: the others are trying to connect, and open() waits until they have.
-  const listening = isHousekeeper ? new WatchServer(monitor).listening : Promise.resolve();
+  const listening = isHousekeeper ? watchThreads(monitor) : Promise.resolve();
   const incarnation = memory.threads.incarnation(data.thread);
   const watched = new Watched(monitor, data.thread, incarnation);
   const known = listening.then(() => watched.introduced);

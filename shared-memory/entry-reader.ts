@@ -24,11 +24,10 @@ import {
 } from './entry-layout.ts';
 import type { StreamSet } from './grant-ring.ts';
 import type { Slots } from './slots.ts';
-import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome, TENANCY_OFFSET } from './slots-layout.ts';
+import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome, TENANCY } from './slots-layout.ts';
 import { STREAM_MASK } from './stream-header.ts';
 import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 
-const TENANCY = TENANCY_OFFSET / WORD_BYTES;
 /** Looks at one slot before giving up: it can be rewritten once meanwhile, not again and again. */
 const ATTEMPTS_MAX = 3;
 
@@ -131,6 +130,14 @@ export class EntryReader {
       if (streams.has(this.words[at] & STREAM_MASK)) return true;
     }
     return false;
+  }
+
+  /** In the order of their headers. */
+  streams(): number[] {
+    const ids: number[] = [];
+    for (let i = 0; i < this.streamCount; i++)
+      ids.push(this.words[this.streamHeader(i)] & STREAM_MASK);
+    return ids;
   }
 
   /** Index in `words` of the i-th stream header. */

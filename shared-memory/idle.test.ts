@@ -82,6 +82,12 @@ function atRest(duty: TestDuty, rest: number): Promise<void> {
   );
 }
 
+function drive(loop: Idle, duty: Duty, done: () => boolean): void {
+  const latest = performance.now() + LATEST_MS;
+  loop.drive(duty, () => done() || performance.now() > latest);
+  assert.ok(done(), 'drive() ends');
+}
+
 /** Ends run() and settles when it has ended. */
 async function stop({ threads, loop, duty }: Bench): Promise<void> {
   duty.stopped = true;
@@ -125,32 +131,21 @@ function ringer({ buffer, duty }: Bench): { worker: Worker; rung: () => boolean 
 idle('drives a duty until it is done', () => {
   const { loop, duty } = fresh();
   duty.work = () => true;
-  assert.is(
-    loop.drive(duty, () => duty.turns === 10, performance.now() + LATEST_MS),
-    true,
-  );
+  drive(loop, duty, () => duty.turns === 10);
   assert.is(duty.turns, 10);
   assert.is(duty.rests, 0, 'it does not rest while there is work');
 });
 
-idle('takes no turn when it is done already, even after the deadline', () => {
+idle('takes no turn when it is done already', () => {
   const { loop, duty } = fresh();
-  assert.is(
-    loop.drive(duty, () => true, 0),
-    true,
-  );
+  drive(loop, duty, () => true);
   assert.is(duty.turns, 0);
 });
 
-idle('stops driving at the deadline, and rests meanwhile', () => {
+idle('rests while it drives without work', () => {
   const { loop, duty, threads } = fresh();
-  const deadline = performance.now() + 30;
-  assert.is(
-    loop.drive(duty, () => false, deadline),
-    false,
-  );
-  assert.ok(performance.now() >= deadline, 'not before');
-  assert.ok(duty.rests > 0);
+  duty.timerMs = 1;
+  drive(loop, duty, () => duty.rests > 0);
   assert.is(duty.turnsAsleep, 0);
   assert.is(duty.asleep, false);
   const heard = threads.prepareToSleep(THREAD);
@@ -171,10 +166,7 @@ idle('sees at its last look what came in while it announced its rest', () => {
     };
     return prepareToSleep(thread);
   };
-  assert.is(
-    loop.drive(duty, () => done, performance.now() + LATEST_MS),
-    true,
-  );
+  drive(loop, duty, () => done);
   assert.is(duty.rests, 0);
 });
 
@@ -183,7 +175,7 @@ idle('drives on when another thread rings', async () => {
   const { loop, duty } = bench;
   const { worker, rung } = ringer(bench);
   try {
-    assert.is(loop.drive(duty, rung, performance.now() + LATEST_MS), true);
+    drive(loop, duty, rung);
     assert.is(duty.rests, SLEEPS, 'each ring ended one rest');
   } finally {
     await worker.terminate();
@@ -194,7 +186,7 @@ idle('drives on when a timer is due', () => {
   const { loop, duty } = fresh();
   duty.timerMs = 1;
   const done = (): boolean => duty.rests >= SLEEPS;
-  assert.is(loop.drive(duty, done, performance.now() + LATEST_MS), true);
+  drive(loop, duty, done);
 });
 
 idle('runs on the event loop, once, until the duty does not want it any more', async () => {
@@ -315,7 +307,7 @@ idle(
     // Who spins takes thousands of turns until then; a slow machine makes them fewer, not more.
     assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
     duty.turns = 0;
-    loop.drive(duty, () => duty.rests > 1, performance.now() + LATEST_MS);
+    drive(loop, duty, () => duty.rests > 1);
     assert.ok(duty.turns < 500, `${duty.turns} turns until it sleeps in drive()`);
     await stop({ buffer: new SharedArrayBuffer(0), threads, loop, duty });
   },
@@ -330,7 +322,7 @@ idle('is still rung for run() after drive() has turned in between', async () => 
   await atRest(duty, 1);
   const driven = new TestDuty();
   driven.timerMs = 1;
-  loop.drive(driven, () => driven.rests > 0, performance.now() + LATEST_MS);
+  drive(loop, driven, () => driven.rests > 0);
   assert.ok(loop.asleep, 'run() rests on');
   const before = rings();
   threads.ring(THREAD);

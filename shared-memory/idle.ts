@@ -67,31 +67,24 @@ export class Idle {
     setImmediate(() => this.#spin(duty));
   }
 
-  /** Blocks until `done()` or `deadline` (of performance.now()), and turns meanwhile; true when done. */
-  drive(duty: Duty, done: () => boolean, deadline: number): boolean {
+  /** Blocks until `done()`, and turns meanwhile. */
+  drive(duty: Duty, done: () => boolean): void {
     this.#threads.setTurning(this.#thread, true);
-    const finished = this.#driveTo(duty, done, deadline);
-    if (!this.running || this.asleep) this.#threads.setTurning(this.#thread, false);
-    return finished;
-  }
-
-  #driveTo(duty: Duty, done: () => boolean, deadline: number): boolean {
     let workedMs = performance.now();
     let working = false;
     for (let turns = 1; !done(); turns++) {
       if (duty.turn()) working = true;
       if (turns % TURNS_PER_CLOCK !== 0) continue;
       const now = performance.now();
-      if (now >= deadline) return false;
       if (working) workedMs = now;
       working = false;
       const idleMs = now - workedMs;
       if (idleMs < SPIN_MS) continue;
       const dozes = idleMs < DOZE_MS;
-      const untilMs = dozes ? Math.min(now + DOZE_MS, deadline) : deadline;
+      const untilMs = now + (dozes ? DOZE_MS : SLEEP_MS_MAX);
       if (this.#block(duty, done, untilMs, dozes)) workedMs = performance.now();
     }
-    return true;
+    if (!this.running || this.asleep) this.#threads.setTurning(this.#thread, false);
   }
 
   /** Rests until a ring, a timer or `untilMs`; true when there was work instead. A doze counts as busy. */
@@ -99,7 +92,7 @@ export class Idle {
     const heard = this.#threads.prepareToSleep(this.#thread);
     // Announced as sleeping BEFORE the last look: a sender either sees that or is seen here.
     const worked = duty.turn();
-    const restMs = Math.min(duty.untilTimer(), untilMs - performance.now(), SLEEP_MS_MAX);
+    const restMs = Math.min(duty.untilTimer(), untilMs - performance.now());
     if (!worked && !done() && restMs > 0) {
       if (!dozes) this.#rest(duty, true);
       this.#threads.sleep(this.#thread, heard, restMs);

@@ -1,8 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NO_RECORD } from './mailbox.ts';
+import { mailboxBytesFor, NO_RECORD } from './mailbox.ts';
 import { type GridSizes, gridBytesFor, MailboxGrid } from './mailbox-grid.ts';
-import { mailboxBytesFor } from './mailbox-layout.ts';
 
 const RING_WORDS = 16;
 const RECORD_WORDS = 4;

@@ -3,8 +3,7 @@
  * actor thread. Client threads never talk to each other. Allocated at once, touched lazily.
  */
 import { assert } from './assert.ts';
-import { MailboxReceiver, MailboxSender } from './mailbox.ts';
-import { mailboxBytesFor } from './mailbox-layout.ts';
+import { MailboxReceiver, MailboxSender, mailboxBytesFor } from './mailbox.ts';
 import type { ThreadIndex } from './thread-table.ts';
 import { CACHE_LINE_BYTES } from './words.ts';
 

@@ -4,13 +4,15 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from './mailbox.ts';
 import {
   CONSUMED_OFFSET,
   MAILBOX_HEADER_BYTES,
+  MailboxReceiver,
+  MailboxSender,
   mailboxBytesFor,
+  NO_RECORD,
   PUBLISHED_OFFSET,
-} from './mailbox-layout.ts';
+} from './mailbox.ts';
 import { lengthOfRecord, type MailboxStress } from './testing/mailbox-stress-worker.ts';
 import { WORD_BYTES } from './words.ts';
 

@@ -84,8 +84,7 @@ export class ProcessTable {
 
   /** The gateway alone: the processes that live, and what each has said of its threads. */
   setLiving(processes: ReadonlyMap<number, Survivors | undefined>): void {
-    const said = [...processes].filter((one): one is [number, Survivors] => one[1] !== undefined);
-    this.#survivors.write(new Map(said));
+    this.#survivors.write(processes);
     const next = new Int32Array(PROCESS_NUMBERS / 32);
     for (const process of processes.keys()) next[process >>> 5] |= 1 << (process & 31);
     for (const [i, word] of next.entries()) Atomics.store(this.#words, FIRST_WORD + i, word);

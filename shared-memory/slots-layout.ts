@@ -31,8 +31,9 @@
  *      │  └──────────▶ JUNK ──────────────────────┘      │ no thread is in flight below it
  *      └────────────────────────────────────────────────┘
  */
+
 import { assert } from './assert.ts';
-import { CACHE_LINE_BYTES } from './words.ts';
+import { CACHE_LINE_BYTES, LONG_BYTES, WORD_BYTES } from './words.ts';
 
 export const SLOT_COUNT_OFFSET = 0;
 export const CHUNK_BYTES_OFFSET = 4;
@@ -40,15 +41,16 @@ export const CHUNK_COUNT_OFFSET = 8;
 export const HEADROOM_CHUNKS_OFFSET = 12;
 export const STREAM_HEADER_WORDS_OFFSET = 16;
 export const RESERVE_CHUNKS_OFFSET = 20;
-export const SEALED_EPOCH_OFFSET = CACHE_LINE_BYTES;
-export const TENANCY_OFFSET = SEALED_EPOCH_OFFSET + 4;
-export const CLAIMANT_OFFSET = SEALED_EPOCH_OFFSET + 8;
-export const LOST_OFFSET = SEALED_EPOCH_OFFSET + 12;
-export const WATERMARK_OFFSET = SEALED_EPOCH_OFFSET + CACHE_LINE_BYTES;
-export const CLAIM_LIMIT_OFFSET = WATERMARK_OFFSET + CACHE_LINE_BYTES;
-export const RECLAIMED_LIMIT_OFFSET = CLAIM_LIMIT_OFFSET + CACHE_LINE_BYTES;
-export const RECLAIMS_OFFSET = RECLAIMED_LIMIT_OFFSET + 8;
-export const UNIT_HEADER_BYTES = RECLAIMED_LIMIT_OFFSET + CACHE_LINE_BYTES;
+export const SEALED_EPOCH = 64 / WORD_BYTES;
+export const TENANCY = 68 / WORD_BYTES;
+export const CLAIMANT = 72 / WORD_BYTES;
+export const LOST = 76 / WORD_BYTES;
+export const WATERMARK = 128 / LONG_BYTES;
+/** Raised BEFORE a claim, and never above the address limit: slots below it are free for this lap. */
+export const CLAIM_LIMIT = 192 / LONG_BYTES;
+export const RECLAIMED_LIMIT = 256 / LONG_BYTES;
+export const RECLAIMS_OFFSET = 264;
+export const UNIT_HEADER_BYTES = 320;
 
 /** Words of a slot below FIRST_REFERENCE are states; all others are `byte offset >> REFERENCE_SHIFT`. */
 export const SlotWord = { UNWRITTEN: 0, JUNK: 1, TRIMMED: 2 } as const;

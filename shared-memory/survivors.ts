@@ -45,10 +45,10 @@ export class SurvivorTable {
   }
 
   /** The gateway alone, by number of the process. Nothing is known of one that finds no room. */
-  write(said: ReadonlyMap<number, Survivors>): void {
+  write(processes: ReadonlyMap<number, Survivors | undefined>): void {
     const words: number[] = [];
-    for (const [process, { upTo, living }] of said) {
-      const all = [process, upTo, living.length, ...living.flat()];
+    for (const [process, said] of processes) {
+      const all = said ? [process, said.upTo, said.living.length, ...said.living.flat()] : [];
       if (words.length + all.length <= WORDS) for (const word of all) words.push(word);
     }
     // Odd already if the gateway before this one has died right here.

@@ -7,13 +7,13 @@ import { Slots } from './slots.ts';
 import {
   CHUNK_BYTES_OFFSET,
   CHUNK_COUNT_OFFSET,
-  CLAIMANT_OFFSET,
+  CLAIMANT,
   HEADROOM_CHUNKS_OFFSET,
-  LOST_OFFSET,
+  LOST,
   RESERVE_CHUNKS_OFFSET,
   SLOT_COUNT_OFFSET,
   STREAM_HEADER_WORDS_OFFSET,
-  TENANCY_OFFSET,
+  TENANCY,
   UNIT_HEADER_BYTES,
 } from './slots-layout.ts';
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from './words.ts';
@@ -97,10 +97,6 @@ export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
   words[STREAM_HEADER_WORDS_OFFSET / WORD_BYTES] = sizes.streamHeaderWords;
   return buffer;
 }
-
-const TENANCY = TENANCY_OFFSET / WORD_BYTES;
-const CLAIMANT = CLAIMANT_OFFSET / WORD_BYTES;
-const LOST = LOST_OFFSET / WORD_BYTES;
 
 /** One thread's views on a unit. */
 export class UnitMemory {

@@ -3,10 +3,10 @@ import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
 import { TangoError } from '../../actors/tango-error.ts';
-import { ENTRY_ALIGNMENT, EntryKind } from '../../shared-memory/entry-layout.ts';
+import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp, highWord, lowWord } from '../../shared-memory/words.ts';
-import { appendEntry } from '../log/append-entry.ts';
+import { appendSystemEntry } from '../log/append-entry.ts';
 import { Deadline } from '../log/deadline.ts';
 import type { Appended, GatewayCalls, LogAccess } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -42,7 +42,7 @@ export function gatewayOf(client: LogClient): GatewayCalls {
       yield* askUntilDone(client, MessageType.GATEWAY_TRIM, position);
     },
     *trimOne(position) {
-      yield* appendEntry(client, trimEntryOf(position), [], EntryKind.SYSTEM);
+      yield* appendSystemEntry(client, trimEntryOf(position));
     },
     sync: () => askUntilDone(client, MessageType.GATEWAY_SYNC),
   };

@@ -35,9 +35,8 @@ export function isInLog(client: LogClient, position: Position, bytes: Uint8Array
   let at = position;
   for (const { payload } of decodeEntries(bytes)) {
     if (at === client.tail()) break;
-    const look = new Look(client);
-    const found = look.at(at) === 'entry' ? copyEntry(look.reader, look.address, at) : undefined;
-    if (found !== undefined && Buffer.compare(found.payload, payload) !== 0) return false;
+    const found = new Look(client).read(at, copyEntry);
+    if (typeof found === 'object' && Buffer.compare(found.payload, payload) !== 0) return false;
     at++;
   }
   return true;

@@ -156,14 +156,12 @@ function* entriesFrom(client: LogClient, from: Position, end: Position): Procedu
 function* entryAt(client: LogClient, position: Position): Procedure<ClusterEntry> {
   const look = new Look(client);
   for (;;) {
-    const found = look.at(position);
+    const found = look.read(position, copyEntry);
     if (found === 'junk' || found === 'trimmed') return NOTHING;
     if (found === 'undecided') yield* readPosition(client, position);
     else {
       const { kind } = look.reader;
-      const entry = copyEntry(look.reader, look.address, position);
-      if (entry === undefined || !look.isValid()) continue;
-      const { writer, streams, payload } = entry;
+      const { writer, streams, payload } = found;
       return { kind, writer: writer.thread, sequence: writer.sequence, streams, payload };
     }
   }

@@ -1,9 +1,8 @@
 /** Appends as steps of a procedure. */
-import type { EntryKind } from '../../shared-memory/entry-layout.ts';
+import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position, StreamId } from './log-entry.ts';
 import { type Procedure, pause } from './procedure.ts';
-import { Settled } from './settled.ts';
 
 const POLL_MS = 0.05;
 /** A cluster takes a while to answer, and a checkpoint has many parts. */
@@ -59,15 +58,9 @@ export class EntryAppends {
   }
 }
 
-/** For the log's own work. Returns the position once every replica holds the entry. */
-export function* appendEntry(
-  client: LogAccess,
-  payload: Uint8Array,
-  streams: readonly StreamId[],
-  kind: EntryKind,
-): Procedure<Position> {
-  const appended = new Settled<Position>();
-  client.append(payload, streams, true, appended, kind);
-  while (!appended.isSettled()) yield* pause(POLL_MS);
-  return appended.take();
+/** For the log's own work: ends once every replica holds the entry. */
+export function* appendSystemEntry(client: LogAccess, payload: Uint8Array): Procedure<void> {
+  const appends = new EntryAppends(client);
+  yield* appends.add(payload, [], EntryKind.SYSTEM, () => {});
+  yield* appends.end();
 }

@@ -4,21 +4,24 @@
  *   prepare   the payload is staged (or copied, when the chain is not known before the token)
  *   begin     token ──▶ head ──▶ … ──▶ tail ──▶ appended (protocol.md#chain-order)
  *
- * At the first answer that is not OK the procedure of append-procedure.ts takes over. Objects are reused.
+ * At the first answer that is not OK the procedure of append-procedure.ts takes over. Objects are reused:
+ * a procedure for each append would take twice the time.
  */
+
 import { unitActor } from '../../actors/actor-ids.ts';
-import { MAILBOX_WORDS, REPLICAS_MAX, STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
+import { REPLICAS_MAX, STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { MESSAGE_HEADER_WORDS } from '../../actors/message-codec.ts';
 import { type Extent, NO_SEQUENCER } from '../../actors/projection.ts';
 import { URGENT } from '../../actors/sequencer.ts';
 import { APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
-import { EntryKind, entryFootprint, payloadOffset } from '../../shared-memory/entry-layout.ts';
+import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/entry-layout.ts';
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { Line } from './line.ts';
-import type { Appended, InnerClient } from './log-access.ts';
+import { alignUp } from '../../shared-memory/words.ts';
+import type { Appended, LogAccess } from './log-access.ts';
 import { NO_ANSWER } from './procedure.ts';
+import type { Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 
@@ -31,19 +34,19 @@ export interface Disturbance {
   readonly unused?: number | undefined;
 }
 
-export interface AppendClient extends InnerClient {
+export interface AppendClient extends LogAccess {
+  /** Sends `message` as a request of `handler`; `to`, `type` and arguments are filled in. */
+  request(message: Message, handler: RequestHandler): void;
   /** Goes on with an append that was disturbed. */
   finish(append: AppendOperation, disturbance: Disturbance): void;
   /** The append has ended, and may be reused. */
   recycle(append: AppendOperation): void;
 }
 
-/** Words of the requests and replies under way: half a mailbox, the rest is for other messages. */
-const WINDOW_WORDS_MAX = MAILBOX_WORDS / 2;
 const NO_EXTENT: Extent = { chain: [], start: 0 };
 
 /** As a Completion it is told how the procedure that finishes it has ended. */
-export class AppendOperation implements RequestHandler, Completion<void> {
+export class AppendOperation implements Operation, RequestHandler, Completion<void> {
   /** Its epoch is that of the latest request. */
   readonly header: EntryHeader = {
     position: 0,
@@ -61,14 +64,11 @@ export class AppendOperation implements RequestHandler, Completion<void> {
   index = 0;
   address = 0;
   extent: Extent = NO_EXTENT;
-  /** Without a sequencer: the first position that was not tried yet. */
-  probedTo = 0;
   /** Every storage unit that held the staged payload is gone, and the payload with it. */
   isStagingGone = false;
-  /** Whether it counts in the client's window. */
   inWindow = false;
   /** Words of its largest request and reply. */
-  windowWords = 0;
+  size = 0;
   readonly #client: AppendClient;
   /** Byte offset of the staged entry in each replica of `extent`; a plain array is more compact. */
   readonly #offsets: number[] = new Array(REPLICAS_MAX).fill(0);
@@ -91,7 +91,7 @@ export class AppendOperation implements RequestHandler, Completion<void> {
     this.#completion = completion;
     this.urgent = urgent;
     this.hasToken = false;
-    this.probedTo = 0;
+    this.header.position = -1;
     this.isStagingGone = false;
     this.header.kind = kind;
     this.header.writerThread = this.#client.incarnation;
@@ -102,7 +102,7 @@ export class AppendOperation implements RequestHandler, Completion<void> {
     this.header.streamCount = streams.length;
     for (let i = 0; i < streams.length; i++) this.streams[i] = streams[i];
     this.#headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
-    this.windowWords = MESSAGE_HEADER_WORDS + Math.max(this.#headersWords, streams.length);
+    this.size = MESSAGE_HEADER_WORDS + this.#headersWords;
     if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload);
     // The chain is known only with the token, and the caller may change its bytes meanwhile.
     // slice() of a Buffer is no copy.
@@ -215,8 +215,7 @@ export class AppendOperation implements RequestHandler, Completion<void> {
     const client = this.#client;
     const aligned = client.scratch.align(payload);
     const payloadAt = payloadOffset(this.#headersWords);
-    const { backpointers } = client.memory.sizes;
-    const bytes = entryFootprint(payload.length, this.header.streamCount, backpointers);
+    const bytes = alignUp(payloadAt + payload.length, ENTRY_ALIGNMENT);
     this.extent = extent;
     for (const unit of extent.chain) {
       const offset = client.staging(unit).take(bytes, this.urgent);
@@ -255,50 +254,5 @@ export class AppendOperation implements RequestHandler, Completion<void> {
     }
     this.#staged = 0;
     this.extent = NO_EXTENT;
-  }
-}
-
-/**
- * Bounds what the appends of a client have in mailboxes: those that do not fit wait here, in order. One that
- * ends within its begin() leaves the next one to the loop that has begun it: there may be thousands.
- */
-export class AppendWindow {
-  readonly #waiting = new Line<AppendOperation>();
-  #words = 0;
-  #isAdmitting = false;
-
-  /** Begins the append now or once there is room. */
-  enter(operation: AppendOperation): void {
-    const isFull = this.#words + operation.windowWords > WINDOW_WORDS_MAX;
-    if (isFull || this.#waiting.length > 0) this.#waiting.add(operation);
-    else this.#begin(operation);
-  }
-
-  /** The append has ended. */
-  leave(operation: AppendOperation): void {
-    if (operation.inWindow) this.#words -= operation.windowWords;
-    operation.inWindow = false;
-    if (this.#waiting.length === 0 || this.#isAdmitting) return;
-    this.#isAdmitting = true;
-    try {
-      for (let next = this.#waiting.first; next !== undefined; next = this.#waiting.first) {
-        if (this.#words + next.windowWords > WINDOW_WORDS_MAX) break;
-        this.#waiting.take();
-        this.#begin(next);
-      }
-    } finally {
-      this.#isAdmitting = false;
-    }
-  }
-
-  /** Those that wait never begin. */
-  fail(error: unknown): void {
-    for (const operation of this.#waiting.takeAll()) operation.failed(error);
-  }
-
-  #begin(operation: AppendOperation): void {
-    operation.inWindow = true;
-    this.#words += operation.windowWords;
-    operation.begin();
   }
 }

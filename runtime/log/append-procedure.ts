@@ -3,6 +3,7 @@
  * where in the chain it was given; the writer's identity in the entry, never its bytes, tells its
  * own value from another's.
  */
+
 import { unitActor } from '../../actors/actor-ids.ts';
 import { knowsTail } from '../../actors/log-memory.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -27,6 +28,7 @@ import {
   freeSequencer,
   lateError,
   newerProjection,
+  noSequencerError,
   Patience,
 } from './deadline.ts';
 import { diskError, journalAwayError } from './disk-error.ts';
@@ -121,14 +123,10 @@ function* reactToRefusal(
   }
 }
 
-/** Without a sequencer: the first position that is not written (protocol.md#no-sequencer). */
+/** Without a sequencer: the first position that is neither written nor tried (protocol.md#no-sequencer). */
 function takeNext(client: LogAccess, append: AppendOperation): void {
-  if (append.header.streamCount > 0) {
-    const text = 'streams need a sequencer, and the log works without one';
-    throw new TangoError('ERR_UNSUPPORTED', text);
-  }
-  const position = Math.max(client.tail(), append.probedTo);
-  append.probedTo = position + 1;
+  if (append.header.streamCount > 0) throw noSequencerError();
+  const position = Math.max(client.tail(), append.header.position + 1);
   if (!append.grant(position, new Int32Array(0))) throw noRoom(append);
 }
 

@@ -2,13 +2,16 @@
  * Trims that an application has asked for. They end once the disk has them (protocol.md#durable): what was
  * read as trimmed is not there again after a crash.
  */
+
 import { TangoError } from '../../actors/tango-error.ts';
+import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { trimPosition, trimPrefix } from './chain.ts';
 import { keepTrim, untilKept, untilTrimsKept } from './kept.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
+import { Look } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
-import { decidePosition, isOfObjects } from './read.ts';
+import { decidePosition } from './read.ts';
 
 const LOOKED_AT_ONCE = 4096;
 
@@ -38,7 +41,7 @@ export function* trimBelow(client: LogAccess, position: Position): Procedure<voi
 
 /** Objects would differ between threads if one of their entries were missing. */
 function refuseObjects(client: LogAccess, position: Position): void {
-  if (!isOfObjects(client, position)) return;
+  if (new Look(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
   const text = `an entry of objects is trimmed by tango.forget(): position=${position}`;
   throw new TangoError('ERR_UNSUPPORTED', text, { position });
 }

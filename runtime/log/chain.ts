@@ -4,7 +4,7 @@
  */
 import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
-import { type ProjectionMap, rowsBefore } from '../../actors/projection.ts';
+import type { ProjectionMap } from '../../actors/projection.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
@@ -143,8 +143,9 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
   const { client, position, units, address } = chain;
   const { memory } = client;
   if (memory.locate(units[0], address, position) !== SlotOutcome.WRITTEN) return undefined;
-  const entry = copyEntry(memory.unit(units[0]).reader, address, position);
-  if (entry === undefined) return undefined;
+  const { reader } = memory.unit(units[0]);
+  const entry = copyEntry(reader, position);
+  if (!reader.confirm(address)) return undefined;
   let trimmed = false;
   for (let i = 1; i < units.length; i++) {
     let there: number | undefined = chain.look(i);
@@ -318,28 +319,18 @@ function* trimUnits(trim: Asker): Procedure<boolean> {
   if (!client.isCurrent) client.refreshProjection();
   const { map } = client;
   const type = MessageType.UNIT_TRIM_PREFIX;
-  for (const [unit, position] of prefixTrims(map, trim.position)) {
+  // Units that are being rebuilt included, and each unit once.
+  const withCopies = (chain: readonly UnitId[]) => [...chain, ...copiesOf(map, chain)];
+  const ends = new Map<UnitId, number>();
+  for (const { unit, address } of map.prefixAddresses(trim.position, withCopies)) {
+    ends.set(unit, Math.max(ends.get(unit) ?? 0, address));
+  }
+  for (const [unit, position] of ends) {
     const request = { to: unitActor(unit), type, epoch: map.epoch, position };
     const outcome = yield* askUnit(trim, request, 'a prefix trim', 'it may be partly done');
     if (outcome === undefined) return false;
   }
   return client.map === map && client.isCurrent;
-}
-
-/** For each unit the address below which everything goes, units that are being rebuilt included. */
-function prefixTrims(map: ProjectionMap, position: Position): Map<UnitId, number> {
-  const addresses = new Map<UnitId, number>();
-  for (const { from, to, extents } of map.projection.ranges) {
-    const end = Math.min(position, to ?? position) - from;
-    for (const [i, { chain, start }] of extents.entries()) {
-      const rows = rowsBefore(end, i, extents.length);
-      if (rows === 0 || chain.length === 0) continue;
-      for (const unit of [...chain, ...copiesOf(map, chain)]) {
-        addresses.set(unit, Math.max(addresses.get(unit) ?? 0, start + rows));
-      }
-    }
-  }
-  return addresses;
 }
 
 /**

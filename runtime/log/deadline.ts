@@ -122,3 +122,8 @@ export function lateError(what: string, state: string, position?: number): Tango
   const details = position === undefined ? {} : { position };
   return new TangoError('ERR_TIMEOUT', `${what} took too long, ${state}${where}`, details);
 }
+
+export function noSequencerError(): TangoError {
+  const text = 'streams need a sequencer, and the log works without one';
+  return new TangoError('ERR_UNSUPPORTED', text);
+}

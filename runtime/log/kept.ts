@@ -88,10 +88,6 @@ interface Waiting {
   readonly end: (refusal: TangoError | undefined) => void;
 }
 
-interface RunningClient extends LogAccess {
-  run<T>(procedure: Procedure<T>, completion: Completion<T>): void;
-}
-
 /** The journal's step, taken by a thread that waits for it. */
 export interface OwnStep {
   readonly isClosed: boolean;
@@ -111,14 +107,14 @@ export interface KeptThread {
 
 /** What this thread's callers are told, once the disk has what it depends on. */
 export class KeptResults {
-  readonly #client: RunningClient;
+  readonly #client: LogAccess;
   readonly #thread: KeptThread;
   /** In the order of their positions. */
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
   #writesSoon = false;
 
-  constructor(client: RunningClient, thread: KeptThread) {
+  constructor(client: LogAccess, thread: KeptThread) {
     this.#client = client;
     this.#thread = thread;
   }

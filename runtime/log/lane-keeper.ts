@@ -10,21 +10,18 @@ import { APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
-import type { InnerClient } from './log-access.ts';
-import type { StagingPlaces } from './staging-places.ts';
+import type { LogAccess } from './log-access.ts';
 
 /** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
 export class LaneKeeper {
-  readonly #client: InnerClient;
-  readonly #places: StagingPlaces;
+  readonly #client: LogAccess;
   readonly #capacity: LogCapacity;
   #lane: Lane | undefined;
 
-  constructor(client: InnerClient, places: StagingPlaces, capacity: LogCapacity) {
+  constructor(client: LogAccess, capacity: LogCapacity) {
     this.#client = client;
-    this.#places = places;
     this.#capacity = capacity;
   }
 
@@ -109,7 +106,7 @@ export class LaneKeeper {
     const { memory, incarnation, scratch } = this.#client;
     const { threads, sequencer } = memory;
     const replicaOf = (unit: UnitId) => {
-      return { unit: memory.unit(unit), staging: this.#places.stagingOf(unit), claimLimit: 0 };
+      return { unit: memory.unit(unit), staging: this.#client.stagingOf(unit), claimLimit: 0 };
     };
     const chains = extents.map(({ chain, start }) => ({ start, replicas: chain.map(replicaOf) }));
     const thread = { incarnation, threads, sequencer, scratch };

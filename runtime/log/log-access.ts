@@ -1,19 +1,20 @@
 /** What a procedure needs of the client that runs it: the log as one thread sees it. */
+
 import type { ActorContext } from '../../actors/actor.ts';
-import type { UnitId } from '../../actors/actor-ids.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
-import type { ActorId, Message } from '../../actors/message.ts';
-import type { OneSided } from '../../actors/one-sided.ts';
-import type { ProjectionMap } from '../../actors/projection.ts';
-import type { Tally } from '../../actors/thread-counters.ts';
+import { isUnitActor, type UnitId, unitIndex } from '../../actors/actor-ids.ts';
+import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
+import { type ActorId, Message, MessageType } from '../../actors/message.ts';
+import { ProjectionMap } from '../../actors/projection.ts';
+import { Tally } from '../../actors/thread-counters.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
-import type { PayloadScratch } from '../../shared-memory/entry-writer.ts';
+import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
-import type { StagingPlace } from '../../shared-memory/staging.ts';
+import { NOWHERE, Staging, type StagingPlace } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
-import type { Procedure } from './procedure.ts';
-import type { RequestHandler } from './request-table.ts';
+import { publish } from './events.ts';
+import { fillRequest, type Procedure } from './procedure.ts';
 import type { Completion } from './settled.ts';
 
 /** What is appended; the arguments are valid. */
@@ -37,69 +38,187 @@ export interface GatewayCalls {
   sync(): Procedure<number>;
 }
 
-export interface LogAccess {
+export interface LogAccessOptions
+  extends Pick<LogAccess, 'memory' | 'incarnation' | 'times' | 'flight' | 'link' | 'membership'> {
+  /** Repairs the log when no other thread does; without it the client only waits. */
+  readonly repair?: (client: LogAccess) => Procedure<void>;
+}
+
+export abstract class LogAccess {
   readonly memory: LogMemory;
-  readonly context: ActorContext;
-  readonly times: ClientTimes;
-  readonly counters: Tally;
-  readonly membership: Membership;
-  /** Of a thread that does not change the log by itself. */
-  readonly gateway: GatewayCalls | undefined;
-  /** The thread blocks until an operation has ended. */
-  readonly isBlocked: boolean;
-  /** This thread moves the log to a cluster: no thread appends until its event loop has the answer. */
-  readonly isMoving: boolean;
   /** Of the thread: tenant of chunks, writer of entries. */
   readonly incarnation: number;
+  readonly times: ClientTimes;
+  readonly flight: Flight;
+  readonly link: LinkKind;
+  readonly membership: Membership;
+  /** Of a thread that does not change the log by itself. */
+  abstract readonly gateway: GatewayCalls | undefined;
+  readonly counters = new Tally();
+  readonly scratch = new PayloadScratch();
   /** Threads that are presumed dead although they have not exited. */
-  readonly suspects: Set<ThreadIndex>;
+  readonly suspects = new Set<ThreadIndex>();
   /** The projection this thread acts under. */
-  readonly map: ProjectionMap;
-  /** Whether that is the latest one: one load. */
-  readonly isCurrent: boolean;
-  /** Adopts a newer projection if there is one; never a lower epoch (protocol.md#reconfigure). */
-  refreshProjection(): boolean;
-  /** The next position that has not been granted. */
-  tail(): number;
-  /** This thread's place to stage entries of `unit`; NOWHERE once the unit is gone. */
-  staging(unit: UnitId): StagingPlace;
+  map: ProjectionMap;
+  /** Of the host: there from start() on. */
+  context!: ActorContext;
+  /** The thread blocks until an operation has ended. */
+  isBlocked = false;
+  /** The number of this writer's last append: there is none without an entry. */
+  sequence = 0;
+  /** For whatever this thread sends: it is copied before the call that sends it returns. */
+  readonly outgoing = new Message();
+  readonly #repair: LogAccessOptions['repair'];
+  /** By the index of the memory. */
+  #places: ({ unit: UnitId; staging: Staging } | undefined)[] = [];
+  /** Of a projection whose sequencer serves: see isTail(). */
+  #tailEpoch = -1;
+  #repairing = false;
+
+  constructor(options: LogAccessOptions, map: ProjectionMap) {
+    this.memory = options.memory;
+    this.incarnation = options.incarnation;
+    this.times = options.times;
+    this.flight = options.flight;
+    this.link = options.link;
+    this.membership = options.membership;
+    this.#repair = options.repair;
+    this.map = map;
+  }
+
   /**
    * Appends `payload` to `streams`; the arguments are valid (SharedLog checks them). Copies the payload
    * before it returns, and does not block. Done: every replica of the chain has the entry, at this position.
    */
-  append(
+  abstract append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
     urgent: boolean,
     completion: Completion<number>,
     kind?: EntryKind,
   ): void;
-  /** Runs foreign code out of flight, so that no seal has to wait for it. */
-  outside<T>(body: () => T): T;
-  /** Repairs the log if something is wrong with it and no other thread does (protocol.md#reconfigure). */
-  repair(): Procedure<void>;
-  /** Gives back the staging chunks in which nothing is under way; they are leased again when needed. */
-  rest(): void;
-  /** Asks a unit's actor to reclaim what is trimmed; it sends no reply. */
-  nudge(to: ActorId): void;
-}
 
-/** The client as its own parts see it: the lane, appends and procedures. */
-export interface InnerClient extends LogAccess {
-  readonly link: LinkKind;
-  readonly flight: Flight;
-  /** Each step on shared memory is an event. */
-  readonly paced: boolean;
-  readonly oneSided: OneSided;
-  readonly scratch: PayloadScratch;
-  /** For whatever this thread sends: it is copied before the call that sends it returns. */
-  readonly outgoing: Message;
-  /** The number of this writer's last append: there is none without an entry. */
-  sequence: number;
-  /** Operations that have begun and not ended. */
-  busy: number;
-  /** An operation has ended. */
-  ended(): void;
-  /** Sends `message` as a request of `handler`; `to`, `type` and arguments are filled in. */
-  request(message: Message, handler: RequestHandler): void;
+  /** Runs a procedure; `completion` is told once. The first steps run before the call returns. */
+  abstract run<T>(procedure: Procedure<T>, completion: Completion<T>): void;
+
+  /** The next position that has not been granted. A sequencer that was replaced knows an old tail. */
+  tail(): number {
+    if (!this.isCurrent) this.refreshProjection();
+    return tailOf(this.memory, this.map);
+  }
+
+  /**
+   * Whether nothing was granted at or above `position`, which is at most the tail. Two loads once the
+   * sequencer is known to serve: all tokens come from it until the next projection.
+   */
+  isTail(position: number): boolean {
+    const { memory } = this;
+    if (memory.layoutStore.newestEpoch() === this.#tailEpoch) {
+      return memory.sequencer.isTail(position);
+    }
+    const isTail = this.tail() <= position;
+    if (this.isCurrent && knowsTail(memory, this.map)) this.#tailEpoch = this.map.epoch;
+    return isTail;
+  }
+
+  /** This thread moves the log to a cluster: no thread appends until its event loop has the answer. */
+  get isMoving(): boolean {
+    return this.memory.sequencer.lockOwner() === this.incarnation;
+  }
+
+  /** Whether `map` is the latest projection: one load. */
+  get isCurrent(): boolean {
+    return this.memory.layoutStore.newestEpoch() === this.map.epoch;
+  }
+
+  /** Adopts a newer projection if there is one; never a lower epoch (protocol.md#reconfigure). */
+  refreshProjection(): boolean {
+    const latest = this.memory.layoutStore.latest();
+    if (latest === undefined || latest.epoch <= this.map.epoch) return false;
+    this.map = new ProjectionMap(latest);
+    // The memory of a removed unit is no longer this thread's: it may already have been wiped.
+    this.#places = this.#places.map((one) => (one && this.map.has(one.unit) ? one : undefined));
+    publish('reconfigured', () => ({ epoch: latest.epoch }));
+    return true;
+  }
+
+  /**
+   * Begins a flight, or nests another one, that knows the latest projection: until exit() no unit of it
+   * is wiped, and every seal is seen. Everything that changes a unit's memory happens in one.
+   */
+  enter(): void {
+    this.flight.enter();
+    if (!this.isCurrent) this.refreshProjection();
+  }
+
+  exit(): void {
+    this.flight.leave();
+  }
+
+  protected inFlight(body: () => void): void {
+    this.enter();
+    try {
+      body();
+    } finally {
+      this.flight.leave();
+    }
+  }
+
+  /** Runs foreign code out of flight, so that no seal has to wait for it. */
+  outside<T>(body: () => T): T {
+    if (this.flight.depth === 0) return body();
+    try {
+      return this.flight.outside(body);
+    } finally {
+      if (!this.isCurrent) this.refreshProjection();
+    }
+  }
+
+  /** This thread's place to stage entries of `unit`; NOWHERE once the unit is gone. */
+  staging(unit: UnitId): StagingPlace {
+    const place = this.#places[unitIndex(unit)];
+    if (place?.unit === unit) return place.staging;
+    return this.map.has(unit) ? this.stagingOf(unit) : NOWHERE;
+  }
+
+  /** The same of a unit that is part of the log. */
+  stagingOf(unit: UnitId): Staging {
+    const { chunks } = this.memory.unit(unit);
+    const index = unitIndex(unit);
+    this.#places[index] ??= { unit, staging: new Staging(chunks, this.incarnation) };
+    return this.#places[index].staging;
+  }
+
+  /** Gives back the staging chunks in which nothing is under way; they are leased again when needed. */
+  rest(): void {
+    this.memory.sequencer.recover(this.incarnation);
+    this.inFlight(() => {
+      for (const place of this.#places) place?.staging.leave();
+    });
+  }
+
+  /** See protocol.md#reconfigure. Of many operations that run out of patience at once, one does it. */
+  *repair(): Procedure<void> {
+    if (this.#repair === undefined || this.#repairing) return;
+    this.#repairing = true;
+    try {
+      yield* this.#repair(this);
+    } finally {
+      this.#repairing = false;
+    }
+  }
+
+  nextSequence(): number {
+    return ++this.sequence;
+  }
+
+  /** Asks a unit's actor to reclaim what is trimmed; it sends no reply. */
+  nudge(to: ActorId): void {
+    assert(isUnitActor(to), 'units leave garbage');
+    const request = { to, type: MessageType.UNIT_RECLAIM, epoch: this.map.epoch };
+    const message = fillRequest(this.outgoing, request);
+    message.tenant = this.incarnation;
+    message.operation = 0;
+    this.context.send(message);
+  }
 }

@@ -1,7 +1,6 @@
 /** Log entries as an application sees them. */
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
-import { streamOfHeader } from '../../shared-memory/stream-header.ts';
 
 /** Index in the log, from 0; below 2^53. */
 export type Position = number;
@@ -37,22 +36,12 @@ export interface TrimmedEntry {
 
 export type LogEntry = DataEntry | JunkEntry | TrimmedEntry;
 
-/** Copies the entry that `reader` has located; undefined when it was trimmed while it was read. */
-export function copyEntry(
-  reader: EntryReader,
-  address: number,
-  position: Position,
-): DataEntry | undefined {
-  const streams: StreamId[] = [];
-  for (let i = 0; i < reader.streamCount; i++) {
-    streams.push(streamOfHeader(reader.words, reader.streamHeader(i)));
-  }
+/** Copies the entry that `reader` has located; valid only if the reader confirms it afterwards. */
+export function copyEntry(reader: EntryReader, position: Position): DataEntry {
   const writer = { thread: reader.writerThread, sequence: reader.writerSequence };
   const payload = reader.copyPayload();
-  const isSystem = reader.kind === EntryKind.SYSTEM;
-  if (!reader.confirm(address)) return undefined;
-  const entry = { kind: 'data', position, payload, streams, writer } as const;
-  return isSystem ? { ...entry, system: true } : entry;
+  const entry = { kind: 'data', position, payload, streams: reader.streams(), writer } as const;
+  return reader.kind === EntryKind.SYSTEM ? { ...entry, system: true } : entry;
 }
 
 /** `entry` as an application sees it: the log's own entries look like junk. */

@@ -42,6 +42,17 @@ export class Look {
     }
   }
 
+  /** As at(), with what `copy` has taken of an entry that proved valid afterwards. undefined: it was not. */
+  read<T>(position: Position, copy: (reader: EntryReader, position: Position) => T | undefined) {
+    for (;;) {
+      const found = this.at(position);
+      if (found !== 'entry') return found;
+      const copied = copy(this.reader, position);
+      if (copied !== undefined && this.reader.confirm(this.address) && this.isValid())
+        return copied;
+    }
+  }
+
   /** AFTER what was found has been read, and confirmed by `reader`. False: look again. */
   isValid(): boolean {
     if (this.#client.isCurrent) return true;
@@ -63,18 +74,13 @@ export class Look {
     const outcome = memory.locate(unit, this.address, position);
     if (outcome === SlotOutcome.WRITTEN) return 'entry';
     if (outcome === SlotOutcome.JUNK) return 'junk';
-    const isTrimmed = outcome === SlotOutcome.TRIMMED && isTrimmedThrough(client, position);
-    return isTrimmed ? 'trimmed' : 'undecided';
+    // It is trimmed for good only if no replica holds a value, or may yet.
+    const isGone = (replica: number): boolean => {
+      const there = memory.unit(replica).slots.look(this.address);
+      return there === SlotOutcome.TRIMMED || there === SlotOutcome.JUNK;
+    };
+    return outcome === SlotOutcome.TRIMMED && chain.every(isGone) ? 'trimmed' : 'undecided';
   }
-}
-
-/** Whether no replica of `position` holds a value, or may yet: only then is it trimmed for good. */
-function isTrimmedThrough({ map, memory }: LogAccess, position: Position): boolean {
-  const address = map.addressOf(position);
-  return map.chainOf(position).every((unit) => {
-    const there = memory.unit(unit).slots.look(address);
-    return there === SlotOutcome.TRIMMED || there === SlotOutcome.JUNK;
-  });
 }
 
 /** Every replica of `position` is gone: nothing can be said about it, and nothing is made up. */

@@ -187,7 +187,7 @@ export class MailboxLink {
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
-      this.#idle.drive(this.#duty, done, Number.POSITIVE_INFINITY);
+      this.#idle.drive(this.#duty, done);
     } finally {
       this.client.isBlocked = wasBlocked;
     }

@@ -1,7 +1,7 @@
 /** What playback passes to its handler: one object, refilled for every entry. */
+import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { PayloadCopy } from '../../shared-memory/payload-copy.ts';
 import type { Position, WriterId } from './log-entry.ts';
-import type { Look } from './look.ts';
 
 /** Valid until the handler returns, then overwritten. */
 export interface PlayedEntry {
@@ -11,25 +11,16 @@ export interface PlayedEntry {
   readonly writer: WriterId;
 }
 
-export class PlayedEntryPlace implements PlayedEntry {
-  position: Position = 0;
-  readonly writer = { thread: 0, sequence: 0 };
-  payload: Uint8Array;
-  readonly #copy: PayloadCopy;
-
-  constructor(entryBytesMax: number) {
-    this.#copy = new PayloadCopy(entryBytesMax);
-    this.payload = this.#copy.payload;
-  }
-
-  /** Copies the entry that `look` has found. False: it was trimmed or moved meanwhile; look again. */
-  load(look: Look, position: Position): boolean {
-    const { reader, address } = look;
-    this.position = position;
-    this.writer.thread = reader.writerThread;
-    this.writer.sequence = reader.writerSequence;
-    if (!this.#copy.load(reader)) return false;
-    this.payload = this.#copy.payload;
-    return reader.confirm(address) && look.isValid();
-  }
+/** For Look.read(): fills the same entry at each call. */
+export function entryPlayer(entryBytesMax: number) {
+  const copy = new PayloadCopy(entryBytesMax);
+  const played = { position: 0, writer: { thread: 0, sequence: 0 }, payload: copy.payload };
+  return (reader: EntryReader, position: Position): PlayedEntry | undefined => {
+    if (!copy.load(reader)) return undefined;
+    played.position = position;
+    played.writer.thread = reader.writerThread;
+    played.writer.sequence = reader.writerSequence;
+    played.payload = copy.payload;
+    return played;
+  };
 }

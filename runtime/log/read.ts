@@ -1,6 +1,5 @@
 /** Reading a position (protocol.md#read-at-tail): one-sided, at the tail of its chain. See look.ts. */
 import { TangoError } from '../../actors/tango-error.ts';
-import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
@@ -13,26 +12,11 @@ const PAUSE_MS_MAX = 1;
 
 /** The entry at `position` if the whole chain holds it now; undefined while it is undecided. */
 export function readComplete(client: LogAccess, position: Position): LogEntry | undefined {
-  const look = new Look(client);
-  for (;;) {
-    const found = look.at(position);
-    if (found === 'undecided') return undefined;
-    if (found !== 'entry') return { kind: found, position };
-    const entry = copyEntry(look.reader, look.address, position);
-    if (entry === undefined || !look.isValid()) continue;
-    client.counters.fetches++;
-    return entry;
-  }
-}
-
-/** Whether an entry of objects is at `position`, which is decided. */
-export function isOfObjects(client: LogAccess, position: Position): boolean {
-  const look = new Look(client);
-  for (;;) {
-    if (look.at(position) !== 'entry') return false;
-    const isFound = look.reader.kind === EntryKind.OBJECTS;
-    if (look.reader.confirm(look.address) && look.isValid()) return isFound;
-  }
+  const found = new Look(client).read(position, copyEntry);
+  if (found === 'undecided') return undefined;
+  if (typeof found === 'string') return { kind: found, position };
+  client.counters.fetches++;
+  return found;
 }
 
 /**

@@ -2,6 +2,7 @@
  * One stream, read in order (protocol.md#backpointers): sync() learns the positions by striding over the
  * backpointers, next() reads them. sync() before next() makes reads linearizable; next() asks no sequencer.
  */
+
 import { MessageType } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../actors/sequencer.ts';
@@ -9,11 +10,18 @@ import { TangoError } from '../../actors/tango-error.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Backpointers, streamOfHeader } from '../../shared-memory/stream-header.ts';
-import { afterRefusal, Deadline, freeSequencer, lateError, Patience } from './deadline.ts';
+import {
+  afterRefusal,
+  Deadline,
+  freeSequencer,
+  lateError,
+  noSequencerError,
+  Patience,
+} from './deadline.ts';
 import type { LogAccess } from './log-access.ts';
 import type { DataEntry, LogEntry, Position, StreamId } from './log-entry.ts';
-import { type Found, Look } from './look.ts';
-import { type PlayedEntry, PlayedEntryPlace } from './played-entry.ts';
+import { Look } from './look.ts';
+import { entryPlayer, type PlayedEntry } from './played-entry.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 import { isPrefixTrimmed, readPosition } from './read.ts';
 import { Turns } from './turns.ts';
@@ -102,14 +110,17 @@ export class StreamReader {
   }
 
   *#playAll(handler: (entry: PlayedEntry) => void): Procedure<number> {
-    const played = new PlayedEntryPlace(this.#client.memory.sizes.entryBytesMax);
+    const load = entryPlayer(this.#client.memory.sizes.entryBytesMax);
     let count = 0;
     try {
       while (this.#next < this.#positions.length) {
-        const found = this.#loadNext(played);
+        const position = this.#positions[this.#next];
+        const found = this.#look.read(position, load);
+        if (found === 'trimmed') this.#passTrimmed(position);
         if (found === 'undecided') yield* this.#decideNext();
-        if (found !== 'entry') continue;
-        this.#handOver(played, handler);
+        else this.#next++;
+        if (typeof found === 'string') continue;
+        this.#handOver(found, handler);
         count++;
       }
       return count;
@@ -147,17 +158,6 @@ export class StreamReader {
     return undefined;
   }
 
-  /** Loads the entry at #next, if there is one, into `played`. Advances unless the position is undecided. */
-  #loadNext(played: PlayedEntryPlace): Found {
-    const look = this.#look;
-    const position = this.#positions[this.#next];
-    let found = look.at(position);
-    while (found === 'entry' && !played.load(look, position)) found = look.at(position);
-    if (found === 'trimmed') this.#passTrimmed(position);
-    if (found !== 'undecided') this.#next++;
-    return found;
-  }
-
   /** Reads the position at #next, which decides it. Throws if a prefix trim has passed it. */
   *#decideNext(): Procedure<LogEntry> {
     const position = this.#positions[this.#next];
@@ -193,10 +193,7 @@ export class StreamReader {
     const patience = new Patience(client);
     for (;;) {
       const { epoch, sequencer } = client.map;
-      if (sequencer === NO_SEQUENCER) {
-        const text = 'streams need a sequencer, and the log works without one';
-        throw new TangoError('ERR_UNSUPPORTED', text);
-      }
+      if (sequencer === NO_SEQUENCER) throw noSequencerError();
       const type = MessageType.SEQUENCER_TAILS;
       const told = yield* call({ to: sequencer, type, epoch, extra: [this.stream] });
       if (told.outcome === SlotOutcome.OK) {
@@ -267,32 +264,31 @@ export class StreamReader {
 
   /** Decodes this stream's header of the entry at `position` into #pointers. ERR_TRIMMED: there is a gap. */
   *#load(position: Position): Procedure<Met> {
-    const look = this.#look;
     for (;;) {
-      let found: Found | LogEntry['kind'] = look.at(position);
+      let found: Met | 'undecided' | LogEntry['kind'] = this.#look.read(
+        position,
+        this.#decodeHeader,
+      );
       if (found === 'undecided') found = (yield* readPosition(this.#client, position)).kind;
       if (found === 'trimmed' && isPrefixTrimmed(this.#client, position)) {
         // The end of history for a new reader; a gap for one that continues.
         if (this.#anchored) throw trimmedError(this.stream, position);
         return 'trimmed';
       }
-      if (found === 'trimmed' || found === 'junk') return 'nothing';
       // The next look locates what was read.
-      if (found === 'data') continue;
-      const met = this.#decodeHeader(look.reader, position) ? 'linked' : 'nothing';
-      if (look.reader.confirm(look.address) && look.isValid()) return met;
+      if (found !== 'data') return found === 'linked' ? found : 'nothing';
     }
   }
 
-  #decodeHeader(reader: EntryReader, position: Position): boolean {
+  readonly #decodeHeader = (reader: EntryReader, position: Position): Met => {
     for (let i = 0; i < reader.streamCount; i++) {
       const at = reader.streamHeader(i);
       if (streamOfHeader(reader.words, at) !== this.stream) continue;
       this.#pointers.decode(reader.words, at, position);
-      return true;
+      return 'linked';
     }
-    return false;
-  }
+    return 'nothing';
+  };
 }
 
 function trimmedError(stream: StreamId, position: Position): TangoError {

@@ -65,7 +65,6 @@ export class Housekeeper implements Actor {
   readonly role = 'housekeeper';
   readonly #client: LogClient;
   readonly #chores: readonly Chore[];
-  #context: ActorContext | undefined;
 
   constructor(client: LogClient, monitor: Monitor) {
     this.#client = client;
@@ -81,7 +80,6 @@ export class Housekeeper implements Actor {
   }
 
   start(context: ActorContext): void {
-    this.#context = context;
     this.#client.start(context);
     for (const [index, { everyMs }] of this.#chores.entries()) context.after(everyMs, -1 - index);
   }
@@ -113,7 +111,7 @@ export class Housekeeper implements Actor {
     const ended = (): void => {
       chore.isRunning = false;
       const delayMs = chore.again ? 0 : chore.everyMs;
-      this.#context?.after(delayMs, -1 - this.#chores.indexOf(chore));
+      this.#client.context.after(delayMs, -1 - this.#chores.indexOf(chore));
     };
     this.#client.run(chore.round(), {
       done: ended,

@@ -7,7 +7,7 @@ import type { ActorThreadControl } from '../../actors/actor-thread.ts';
 import { connectControl } from '../../actors/control.ts';
 import { newAddress } from '../../actors/local-socket.ts';
 import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
-import { monitorPlace, WatchServer } from '../../actors/watch.ts';
+import { monitorPlace, watchThreads } from '../../actors/watch.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -101,7 +101,7 @@ monitor('is told of every actor thread BEFORE that is taken for ready', async ()
     // One port keeps the order: it would be ready by now.
     await within(DEADLINE_MS, 'a thread that serves', control.stats());
     assert.not(isReady, 'no monitor listens yet');
-    new WatchServer(monitorPlace(memory, watch));
+    void watchThreads(monitorPlace(memory, watch));
     await within(DEADLINE_MS, 'the ready thread', ready);
   } finally {
     await worker.terminate();

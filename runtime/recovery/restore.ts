@@ -8,7 +8,7 @@ import { actorsAt, pickHome } from './homes.ts';
 import { rebuildOne } from './rebuild.ts';
 import { reconfigure } from './reconfigure.ts';
 import { diagnose } from './repair.ts';
-import { sparesLeft } from './spares.ts';
+import { hasSpare } from './spares.ts';
 
 export function* restore(client: LogAccess): Procedure<void> {
   client.refreshProjection();
@@ -24,7 +24,7 @@ export function* restore(client: LogAccess): Procedure<void> {
 function canRefill(client: LogAccess): boolean {
   const { replicas } = client.memory.sizes;
   const isShort = client.map.active.extents.some(({ chain }) => chain.length < replicas);
-  return isShort && sparesLeft(client) > 0;
+  return isShort && hasSpare(client);
 }
 
 /** Frees the housekeeper's thread. Two threads may serve an actor at once, so an old look does no harm. */

@@ -16,7 +16,6 @@ import { type CheckpointPart, decodeCheckpoint } from '../../actors/stream-check
 import { TangoError } from '../../actors/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { streamOfHeader } from '../../shared-memory/stream-header.ts';
 import { fillPosition } from '../log/chain.ts';
 import { type Deadline, lateError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';
@@ -134,10 +133,7 @@ class Scan {
       const { reader } = memory.unit(unit);
       const address = map.addressOf(position);
       const found = memory.locate(unit, address, position) === SlotOutcome.WRITTEN;
-      const streams: StreamId[] = [];
-      for (let i = 0; found && i < reader.streamCount; i++) {
-        streams.push(streamOfHeader(reader.words, reader.streamHeader(i)));
-      }
+      const streams = found ? reader.streams() : [];
       const payload = found && reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
       const whole = found && reader.confirm(address);
       if (this.#client.isCurrent) {

@@ -28,15 +28,12 @@ export function claimSpares(client: LogAccess, count: number): Spare[] {
   return spares;
 }
 
-export function sparesLeft(client: LogAccess): number {
+export function hasSpare(client: LogAccess): boolean {
   const { memory, membership } = client;
-  let left = 0;
-  for (let index = 0; index < memory.unitCount; index++) {
+  return [...Array(memory.unitCount).keys()].some((index) => {
     const claimant = memory.unit(index).claimant();
-    const claimed = claimant !== 0 && membership.lives(claimant);
-    if (!claimed && !isNamed(client, index)) left++;
-  }
-  return left;
+    return (claimant === 0 || !membership.lives(claimant)) && !isNamed(client, index);
+  });
 }
 
 function isNamed({ map }: LogAccess, index: number): boolean {

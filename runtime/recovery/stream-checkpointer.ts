@@ -1,7 +1,6 @@
 /** Writes checkpoints of the stream state into the log, so that a new sequencer scans less of it. */
 import { encodeCheckpoint, type StreamRecord } from '../../actors/stream-checkpoint.ts';
-import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { appendEntry } from '../log/append-entry.ts';
+import { appendSystemEntry } from '../log/append-entry.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
@@ -25,7 +24,7 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
   sequencer.raiseCheckpointPosition(base);
   const { backpointers, entryBytesMax } = client.memory.sizes;
   for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
-    yield* appendEntry(client, payload, [], EntryKind.SYSTEM);
+    yield* appendSystemEntry(client, payload);
   }
 }
 

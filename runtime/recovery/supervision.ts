@@ -73,7 +73,8 @@ export class Supervision {
     for (let waitedMs = 0; !ended.aborted && this.#isHome(thread); waitedMs += LOOK_MS) {
       if (!hasThreads(this.#memory)) return;
       // What cannot be repaired now is tried again.
-      if (waitedMs >= OWN_REPAIR_MS) await this.#link?.run(this.#repaired()).catch(() => {});
+      if (waitedMs >= OWN_REPAIR_MS)
+        await this.#link?.run(repair(this.#link.client)).catch(() => {});
       await unheldDelay(LOOK_MS, ended);
     }
     if (hasThreads(this.#memory)) await unheldDelay(REPAIR_MS, ended);
@@ -83,10 +84,6 @@ export class Supervision {
     // The stalled one may have been replaced meanwhile.
     if (this.#memory.threads.incarnation(stalled) !== incarnation) return;
     void this.#system?.kill(stalled);
-  }
-
-  *#repaired() {
-    if (this.#link !== undefined) yield* repair(this.#link.client);
   }
 
   #isHome(thread: ThreadIndex): boolean {

@@ -19,7 +19,7 @@ import {
 } from '../../actors/placement.ts';
 import { firstProjection } from '../../actors/projection.ts';
 import { Registrar } from '../../actors/registrar.ts';
-import { monitorPlace, Watched, WatchServer } from '../../actors/watch.ts';
+import { monitorPlace, Watched, watchThreads } from '../../actors/watch.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { firstIncarnation } from '../../shared-memory/process-table.ts';
 import { clearInterval, setInterval } from '../../shared-memory/real-time.ts';
@@ -82,8 +82,7 @@ export async function openInThread<T extends Tango>(
   const incarnation = memory.threads.incarnation(thread);
   const flight = new Flight(memory.threads, thread);
   const monitor = monitorPlace(memory, watch);
-  const server = new WatchServer(monitor);
-  await server.listening;
+  await watchThreads(monitor);
   const registrar = await Registrar.listen(memory, flight, thread + 1);
   return new Type({
     handle: {

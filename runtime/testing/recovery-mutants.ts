@@ -174,7 +174,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a flight does not begin with a look at the projection',
-    file: 'runtime/log/log-client',
+    file: 'runtime/log/log-access',
     edits: [
       [
         'this.flight.enter();\n        if (!this.isCurrent)\n            this.refreshProjection();',

@@ -1,7 +1,11 @@
 /** The other thread of bare-ring.ts: answers each record with one of the agreed size. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
-import { mailboxBytesFor } from '../../../shared-memory/mailbox-layout.ts';
+import {
+  MailboxReceiver,
+  MailboxSender,
+  mailboxBytesFor,
+  NO_RECORD,
+} from '../../../shared-memory/mailbox.ts';
 import { PUBLISH_EVERY, type RingTask } from './bare-ring.ts';
 
 function run({ buffer, ringWords, requestWords, answerWords }: RingTask, port: MessagePort): void {

@@ -11,8 +11,12 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { Histogram } from '../../../shared-memory/histogram.ts';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
-import { mailboxBytesFor } from '../../../shared-memory/mailbox-layout.ts';
+import {
+  MailboxReceiver,
+  MailboxSender,
+  mailboxBytesFor,
+  NO_RECORD,
+} from '../../../shared-memory/mailbox.ts';
 import { measureRate, type Rounds, recordLatencies, recordWarm } from '../../harness/measure.ts';
 import { spinForRecord } from './mailbox-bench-peer.ts';
 

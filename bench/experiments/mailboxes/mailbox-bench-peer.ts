@@ -8,8 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { BATON_BYTES } from '../../../shared-memory/baton.ts';
 import type { Histogram } from '../../../shared-memory/histogram.ts';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
-import { mailboxBytesFor } from '../../../shared-memory/mailbox-layout.ts';
+import {
+  MailboxReceiver,
+  MailboxSender,
+  mailboxBytesFor,
+  NO_RECORD,
+} from '../../../shared-memory/mailbox.ts';
 import { recordLatenciesAsync } from '../../harness/measure.ts';
 
 const WORKER = new URL(

@@ -26,8 +26,8 @@ export function heldAt(memory: LogMemory, unit: UnitId, address: number, positio
   if (outcome === SlotOutcome.JUNK) return 'junk';
   if (outcome === SlotOutcome.TRIMMED) return 'trimmed';
   reader.locate(address, position);
-  const entry = copyEntry(reader, address, position);
-  assert(entry !== undefined, 'no thread trims while a test looks');
+  const entry = copyEntry(reader, position);
+  assert(reader.confirm(address), 'no thread trims while a test looks');
   return entry;
 }
 

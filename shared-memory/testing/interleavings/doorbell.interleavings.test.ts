@@ -1,7 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../mailbox.ts';
-import { mailboxBytesFor } from '../../mailbox-layout.ts';
+import { MailboxReceiver, MailboxSender, mailboxBytesFor, NO_RECORD } from '../../mailbox.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore } from './explorer.ts';

@@ -1,7 +1,13 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../mailbox.ts';
-import { CONSUMED_OFFSET, mailboxBytesFor, PUBLISHED_OFFSET } from '../../mailbox-layout.ts';
+import {
+  CONSUMED_OFFSET,
+  MailboxReceiver,
+  MailboxSender,
+  mailboxBytesFor,
+  NO_RECORD,
+  PUBLISHED_OFFSET,
+} from '../../mailbox.ts';
 import { WORD_BYTES } from '../../words.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';

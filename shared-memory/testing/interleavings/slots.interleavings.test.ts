@@ -4,15 +4,10 @@ import { CHUNK_RECORD_BYTES } from '../../chunk-table.ts';
 import { EntryReader } from '../../entry-reader.ts';
 import { Quiescence } from '../../quiescence.ts';
 import { Slots } from '../../slots.ts';
-import {
-  CLAIM_LIMIT_OFFSET,
-  SlotOutcome,
-  SlotWord,
-  UNIT_HEADER_BYTES,
-} from '../../slots-layout.ts';
+import { CLAIM_LIMIT, SlotOutcome, SlotWord, UNIT_HEADER_BYTES } from '../../slots-layout.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
-import { LONG_BYTES, raiseLong } from '../../words.ts';
+import { raiseLong } from '../../words.ts';
 import { someOf } from '../amounts.ts';
 import { announce, leave } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
@@ -367,7 +362,7 @@ slots('finds a granted write that is in no flight', () => {
 
 slots('finds a trim that raises the claim limit before the watermark', () => {
   const careless = (unit: SharedArrayBuffer, address: number): void => {
-    raiseLong(new BigInt64Array(unit), CLAIM_LIMIT_OFFSET / LONG_BYTES, address);
+    raiseLong(new BigInt64Array(unit), CLAIM_LIMIT, address);
     viewsOn(unit).slots.raiseWatermark(address);
   };
   assertFinds(/a claim above all slots/, () =>

@@ -2,8 +2,7 @@
  * The litmus programs by name. Workers load them by that name, since a function cannot cross to
  * another thread. Every round has words of its own that no earlier round touched.
  */
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../mailbox.ts';
-import { mailboxBytesFor } from '../../mailbox-layout.ts';
+import { MailboxReceiver, MailboxSender, mailboxBytesFor, NO_RECORD } from '../../mailbox.ts';
 import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome } from '../../slots-layout.ts';
 import { allocateUnit, UnitMemory } from '../../unit-memory.ts';
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from '../../words.ts';

@@ -13,8 +13,12 @@
  * collectDead().
  */
 import { deserialize, serialize } from 'node:v8';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
-import { mailboxBytesFor } from '../../../shared-memory/mailbox-layout.ts';
+import {
+  MailboxReceiver,
+  MailboxSender,
+  mailboxBytesFor,
+  NO_RECORD,
+} from '../../../shared-memory/mailbox.ts';
 
 /** The journal is full of what was not collected yet: the operation must wait. */
 export const NO_ROOM = -1;
