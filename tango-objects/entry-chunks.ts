@@ -20,6 +20,8 @@ export class EntryChunks<K, V> {
   readonly #earliest: number[] = [];
   /** For each chunk, a time from which on all of it is due: a cursor passes it at once. */
   #latest: number[] = [];
+  /** For each chunk, how many entries it has: a sweep leaves too many holes to pass one by one. */
+  #sizes: number[] = [];
   /** How many cursors were made: so far, when the lists of chunks were copied, and when each chunk was. */
   #cursors = 0;
   #listsCopied = 0;
@@ -46,13 +48,25 @@ export class EntryChunks<K, V> {
     return deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
   }
 
+  /** The first entry of [from, end) that is no hole, or else `end`. */
+  firstFrom(from: number, end: number): number {
+    for (let entry = from; entry < end; entry++) {
+      if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= IN_CHUNK;
+      else if (this.key(entry) !== HOLE) return entry;
+    }
+    return end;
+  }
+
   /** Makes an entry in a hole, or right behind the last one. */
   put(entry: number, key: K, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
     if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
     const items = this.#items[chunk];
     const fills = items.length === WORDS * IN_CHUNK && (entry & IN_CHUNK) === IN_CHUNK;
-    items[WORDS * (entry & IN_CHUNK)] = key;
+    const at = WORDS * (entry & IN_CHUNK);
+    if (key === HOLE) this.#sizes[chunk]--;
+    else if (at === items.length || items[at] === HOLE) this.#sizes[chunk]++;
+    items[at] = key;
     this.change(entry, value, version, deadline);
     // An array that has grown has room to spare, and its copy has none.
     if (fills) this.#items[chunk] = items.slice();
@@ -84,6 +98,7 @@ export class EntryChunks<K, V> {
     for (const list of [this.#items, this.#deadlines, this.#earliest, this.#latest, this.#copied]) {
       list.length = chunks;
     }
+    this.#sizes.length = chunks;
   }
 
   /** Up to `max` keys that are due at `now`. */
@@ -105,7 +120,15 @@ export class EntryChunks<K, V> {
   /** Over the entries of [start, end) as they are now. */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
     this.#cursors++;
-    return new ChunkCursor(this.#items, this.#deadlines, this.#latest, start, end, keyOf);
+    return new ChunkCursor(
+      this.#items,
+      this.#deadlines,
+      this.#latest,
+      this.#sizes,
+      start,
+      end,
+      keyOf,
+    );
   }
 
   /** Makes a chunk that no cursor has: a copy, or a new one at the end. */
@@ -115,6 +138,7 @@ export class EntryChunks<K, V> {
     this.#deadlines[chunk] = this.#deadlines[chunk]?.slice();
     this.#earliest[chunk] ??= NEVER;
     this.#latest[chunk] ??= NEVER;
+    this.#sizes[chunk] ??= 0;
     this.#copied[chunk] = this.#cursors;
   }
 
@@ -124,6 +148,7 @@ export class EntryChunks<K, V> {
     this.#items = this.#items.slice();
     this.#deadlines = this.#deadlines.slice();
     this.#latest = this.#latest.slice();
+    this.#sizes = this.#sizes.slice();
   }
 }
 
@@ -132,6 +157,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   readonly #items: readonly unknown[][];
   readonly #deadlines: readonly (number[] | undefined)[];
   readonly #latest: readonly number[];
+  readonly #sizes: readonly number[];
   readonly #end: number;
   readonly #keyOf: (key: K) => T;
   #next: number;
@@ -143,6 +169,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
     items: readonly unknown[][],
     deadlines: readonly (number[] | undefined)[],
     latest: readonly number[],
+    sizes: readonly number[],
     start: number,
     end: number,
     keyOf: (key: K) => T,
@@ -150,6 +177,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
     this.#items = items;
     this.#deadlines = deadlines;
     this.#latest = latest;
+    this.#sizes = sizes;
     this.#next = start;
     this.#end = end;
     this.#keyOf = keyOf;
@@ -179,7 +207,10 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
       }
       const chunk = this.#items[entry >> CHUNK_BITS];
       const at = WORDS * (entry & IN_CHUNK);
-      if (chunk[at] === HOLE) continue;
+      if (chunk[at] === HOLE) {
+        if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= IN_CHUNK;
+        continue;
+      }
       this.#chunk = chunk;
       this.#at = at;
       this.#next = entry + 1;

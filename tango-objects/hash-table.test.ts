@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../shared-memory/testing/amounts.ts';
 import { HashTable, shardOf } from './hash-table.ts';
+import { allOf } from './versioned-entries.ts';
 
 const tables = suite('hash table');
 const KEYS_EVER = IS_LONG ? 2_000_000 : 200_000;
@@ -102,6 +103,26 @@ tables('hold a few that stay among many that come and go, in the room of a few',
   assert.is(table.size, 100 + KEYS_EVER / 5000);
   assert.is([...table].length, table.size);
   assert.ok(table.entriesAndHoles <= 3 * 4096, `${table.entriesAndHoles} entries and holes`);
+});
+
+tables('pass long runs of holes, but no entry that a cursor has or a trial brings back', () => {
+  const table = new HashTable<number, number>();
+  const keys = () => allOf(table.cursor(Number), ({ key }) => key);
+  const all = [...Array(3000).keys()];
+  for (const key of all) table.set(key, key, 0);
+  const before = keys();
+  const left = [1023, 2048];
+  const undo: (() => void)[] = [];
+  table.undo = undo;
+  for (const key of all) if (!left.includes(key)) table.delete(key);
+  assert.equal([[...keys()], [...before]], [left, all]);
+  for (const step of undo.reverse()) step();
+  table.undo = undefined;
+  for (const key of all) if (key % 512 !== 7) table.delete(key);
+  assert.equal(
+    [...keys()],
+    all.filter((key) => key % 512 === 7),
+  );
 });
 
 tables.run();

@@ -4,6 +4,11 @@ import { type Cursor, NEVER } from './versioned-entries.ts';
 
 /** A Map would have to grow at 2^18 entries, which takes ten milliseconds. */
 export const MAP_MAX = 190_000;
+/**
+ * Instead, once a key comes with a deadline. Such keys come and go, so the first two Maps are rebuilt again
+ * and again, in one pause. And the memory of the second one pays for a million deadlines.
+ */
+const EXPIRING_MAP_MAX = 16_000;
 /** A Map of a million keys takes 80 ms to double; one of so many that share them, less than a millisecond. */
 const SHARDS = 256;
 /** So few holes are not worth a pass. */
@@ -21,7 +26,7 @@ const COMPACTED_AT_ONCE = 4;
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
   /** While there is this list, each change adds the step that takes it back, and no entry moves. */
   undo: (() => void)[] | undefined;
-  readonly #firstMax: number;
+  #firstMax: number;
   readonly #first = new Map<K, number>();
   /** The values of those keys once more: a read by number misses the cache twice. */
   readonly #firstValues = new Map<K, V>();
@@ -94,7 +99,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     if (entry === undefined) return false;
     this.undo?.push(this.#restorer(entry));
     this.#remove(key, entry);
-    while (this.#start < this.#end && this.#entries.key(this.#start) === HOLE) this.#start++;
+    this.#start = this.#entries.firstFrom(this.#start, this.#end);
     this.#compact();
     return true;
   }
@@ -119,6 +124,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
 
   #add(key: K, value: V, version: number, deadline: number): void {
     const entry = this.#end++;
+    if (deadline !== NEVER) this.#firstMax = Math.min(this.#firstMax, EXPIRING_MAP_MAX);
     // As a Map keeps -0.
     this.#entries.put(entry, (key === 0 ? 0 : key) as K, value, version, deadline);
     this.#file(key, entry, value);

@@ -1,6 +1,9 @@
-/** A job as a JobTable keeps it. Entries are replaced, never changed: trials and checkpoints share them. */
+/** Jobs as a JobTable keeps them. Entries are replaced, never changed: trials and checkpoints share them. */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { Kept } from '../kept-value.ts';
+import { compareKeys } from '../key-order.ts';
+import { SortedEntries } from '../sorted-entries.ts';
+import { allOf } from '../versioned-entries.ts';
 import type { JobTerms } from './job-operation.ts';
 
 /** What was added under the key of a job that runs, and waits for its end. */
@@ -27,49 +30,96 @@ export interface JobEntry<T> extends Next<T> {
   readonly failure: number | undefined;
 }
 
-/** Most jobs have the terms of the one before, and share them. */
-let lastTerms: JobTerms | undefined;
-
-/** A job that was never taken. There may be millions, so what they have in common takes no memory. */
-export class NewJob<T> implements JobEntry<T> {
-  declare readonly key: string;
-  declare readonly number: number;
-  declare readonly data: Kept<T>;
-  declare readonly terms: JobTerms;
-  declare readonly dueAt: number;
-  declare readonly worker: undefined;
-  declare readonly next: undefined;
-  declare readonly error: undefined;
-  declare readonly failure: undefined;
-
-  constructor(key: string, number: number, { data, terms, dueAt }: Next<T>) {
-    if (lastTerms === undefined || !isSame(lastTerms, terms)) lastTerms = terms;
-    this.key = key;
-    this.number = number;
-    this.data = data;
-    this.terms = lastTerms;
-    this.dueAt = dueAt;
-  }
-
-  get plannedAt(): number {
-    return this.dueAt;
-  }
-
-  get attempt(): number {
-    return 0;
-  }
+/** A job that was never taken. */
+export function newJob<T>(
+  key: string,
+  number: number,
+  { data, terms, dueAt }: Next<T>,
+): JobEntry<T> {
+  return {
+    key,
+    number,
+    data,
+    terms,
+    dueAt,
+    plannedAt: dueAt,
+    attempt: 0,
+    worker: undefined,
+    next: undefined,
+    error: undefined,
+    failure: undefined,
+  };
 }
 
-/** A copy of `job` with these changes. */
-export function changed<T>(job: JobEntry<T>, changes: Partial<JobEntry<T>>): JobEntry<T> {
-  const { key, number, data, terms, dueAt, plannedAt, attempt, worker, next, error, failure } = job;
-  const all = { key, number, data, terms, dueAt, plannedAt, attempt, worker, next, error, failure };
-  Object.assign(all, changes);
-  const isNew =
-    all.attempt === 0 &&
-    all.plannedAt === all.dueAt &&
-    (all.worker ?? all.next ?? all.error ?? all.failure) === undefined;
-  return isNew ? new NewJob(key, number, all) : all;
+const WIDTH = 64;
+/** How many different terms have an index. Jobs with further ones are kept whole. */
+const TERMS_MAX = 4096;
+const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
+const WHOLE = -1;
+
+/**
+ * Jobs by key. There may be millions that were never taken, so these are rows of a tree, not objects:
+ *
+ *                 value       version                                   deadline
+ *   never taken   data        number * TERMS_MAX + index of its terms   dueAt
+ *   any other     the entry   WHOLE
+ */
+export class JobEntries<T> {
+  readonly #rows = new SortedEntries<string, unknown>(compareKeys, WIDTH);
+  /** Only added to, since a checkpoint may still read older rows. No part of the state. */
+  readonly #terms: JobTerms[] = [];
+  readonly #indexes = new Map<string, number>();
+  #lastIndex = 0;
+
+  get(key: string): JobEntry<T> | undefined {
+    const rows = this.#rows;
+    const version = rows.version(key);
+    if (version === undefined) return undefined;
+    return this.#entryOf(key, rows.get(key), version, version === WHOLE ? 0 : rows.deadline(key));
+  }
+
+  /** The key has a job. */
+  numberOf(key: string): number {
+    const version = this.#rows.version(key)!;
+    return version === WHOLE ? this.get(key)!.number : Math.floor(version / TERMS_MAX);
+  }
+
+  set(job: JobEntry<T>): void {
+    const isNew =
+      job.attempt === 0 &&
+      Object.is(job.plannedAt, job.dueAt) &&
+      (job.worker ?? job.next ?? job.error ?? job.failure) === undefined;
+    const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(job.terms) : undefined;
+    if (index === undefined) this.#rows.set(job.key, job, WHOLE);
+    else this.#rows.set(job.key, job.data, job.number * TERMS_MAX + index, job.dueAt);
+  }
+
+  delete(key: string): void {
+    this.#rows.delete(key);
+  }
+
+  /** In the order of their keys, as they are now, whatever is changed later. O(1). */
+  frozen(): Iterable<JobEntry<T>> {
+    return allOf(this.#rows.cursor(), (row) =>
+      this.#entryOf(row.key, row.value, row.version, row.deadline),
+    );
+  }
+
+  #entryOf(key: string, value: unknown, version: number, dueAt: number): JobEntry<T> {
+    if (version === WHOLE) return value as JobEntry<T>;
+    const terms = this.#terms[version % TERMS_MAX];
+    return newJob(key, Math.floor(version / TERMS_MAX), { data: value as Kept<T>, terms, dueAt });
+  }
+
+  #indexOf(terms: JobTerms): number | undefined {
+    const all = this.#terms;
+    if (all.length > 0 && isSame(all[this.#lastIndex], terms)) return this.#lastIndex;
+    const name = `${terms.priority} ${terms.retries} ${terms.backoffMs} ${terms.everyMs}`;
+    if (!this.#indexes.has(name) && all.length < TERMS_MAX)
+      this.#indexes.set(name, all.push(terms) - 1);
+    this.#lastIndex = this.#indexes.get(name) ?? 0;
+    return isSame(all[this.#lastIndex], terms) ? this.#lastIndex : undefined;
+  }
 }
 
 /** 0 and -0 differ: every thread has to write the same checkpoint. */

@@ -1,5 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Random } from '../../actors/testing/simulation/random.ts';
 import type { JobEntry } from './job-entry.ts';
 import type { JobTerms } from './job-operation.ts';
 import { JobTable, THREAD_ENDED } from './job-table.ts';
@@ -169,7 +170,7 @@ table('threads that are paused take nothing, and others do', () => {
   assert.equal([jobs.hasWorkers(0, 1), jobs.hasWorkers(2, 2)], [false, true]);
 });
 
-table('states hold everything, and a copy has a life of its own', () => {
+table('states hold everything, whatever is changed while they are read', () => {
   const jobs = new JobTable<unknown>();
   jobs.add('failed', { n: 1 }, termsOf({ retries: 0 }), 0);
   jobs.fail(runOf(taken(jobs, 0)), 0, 'no');
@@ -179,16 +180,64 @@ table('states hold everything, and a copy has a life of its own', () => {
   jobs.add('waits', 'w', termsOf({ priority: 5 }), 9);
   jobs.pause(4, 6);
   const states = [...jobs.states()];
-  const copy = new JobTable(jobs);
+  const frozen = jobs.states();
   const back = new JobTable<unknown>();
   for (const state of structuredClone(states)) back.restore(state);
-  for (const one of [copy, back]) {
+  for (const one of [jobs, back]) {
     assert.equal([...one.states()], states);
     assert.ok(one.finish(run, 1));
     one.delete('failed');
     assert.is(taken(one, 9).key, 'waits');
   }
-  assert.equal([...jobs.states()], states);
+  assert.equal([...frozen], states);
+});
+
+const SEED = Number(process.env.SEED ?? 1);
+
+table(`thousands of jobs stay in order, and trials leave no trace, SEED=${SEED}`, () => {
+  const random = new Random(SEED);
+  const jobs = new JobTable<number>();
+  const keys = Array.from({ length: 3000 }, (_, i) => `${i}`);
+  const change = (times: number, addChance: number): void => {
+    for (let i = 0; i < times; i++) {
+      const [key, now] = [keys[random.below(keys.length)], random.below(20)];
+      const terms = termsOf({ priority: random.below(3), retries: i % 2, backoffMs: 3 });
+      if (random.chance(addChance)) jobs.add(key, i, terms, now);
+      else if (random.chance(0.9)) jobs.delete(key);
+      else if (random.chance(0.8)) jobs.take(i % 2 === 0 ? ANNE : BERT, now);
+      else jobs.end(ANNE, now, jobs.keysOf(ANNE));
+    }
+  };
+  const lists = () => (['waiting', 'running', 'failed'] as const).map((one) => keysOf(jobs, one));
+  const onTrial = (work: () => void): void => {
+    const before = JSON.stringify([...jobs.states(), lists()]);
+    const undo = jobs.tryOut();
+    change(200, 0.5);
+    work();
+    undo();
+    assert.ok(JSON.stringify([...jobs.states(), lists()]) === before, 'the trial is taken back');
+  };
+  for (const addChance of [0.9, 0.1, 0]) {
+    change(4000, addChance);
+    onTrial(() => onTrial(() => jobs.pause(0, 9)));
+    const waiting = keys
+      .flatMap((key) => jobs.get(key) ?? [])
+      .filter(({ worker, failure }) => (worker ?? failure) === undefined)
+      .sort(
+        (a, b) => b.terms.priority - a.terms.priority || a.dueAt - b.dueAt || a.number - b.number,
+      );
+    assert.ok(keysOf(jobs, 'waiting').join() === waiting.map(({ key }) => key).join(), 'the order');
+    assert.is(jobs.waiting, waiting.length);
+    assert.is(jobs.firstDue(), Math.min(...waiting.map(({ dueAt }) => dueAt)));
+    assert.is(jobs.next(ANNE, 5), waiting.find(({ dueAt }) => dueAt <= 5)?.key);
+  }
+});
+
+table('each job keeps its terms, however many different ones there are', () => {
+  const jobs = new JobTable<number>();
+  const pauses = [-0, ...Array(5000).keys()];
+  for (const [i, backoffMs] of pauses.entries()) jobs.add(`${i}`, i, termsOf({ backoffMs }), 0);
+  assert.ok(pauses.every((ms) => Object.is(taken(jobs, 0).terms.backoffMs, ms)));
 });
 
 table.run();

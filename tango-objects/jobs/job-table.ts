@@ -5,17 +5,16 @@
  *              ▲                 │
  *              └──── a pause ────┴──fail, or its thread ends──▶ failed, once its retries are used up
  *
- * Everything is in trees that are copied on write, so a trial and a checkpoint take O(1), and each change
- * O(log n), however many jobs there are.
+ * A trial and a checkpoint begin in O(1), however many jobs there are.
  */
-import { requirePackage } from '../../actors/start-thread.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { contentOf, keep, shown } from '../kept-value.ts';
-import { compareKeys } from '../key-order.ts';
-import { changed, type JobEntry, NewJob, type Next } from './job-entry.ts';
+import { SortedEntries } from '../sorted-entries.ts';
+import { allOf } from '../versioned-entries.ts';
+import { JobEntries, type JobEntry, type Next, newJob } from './job-entry.ts';
 import type { JobTerms, Run } from './job-operation.ts';
-
-type Tree<K, V> = import('sorted-btree').default<K, V>;
+import { JobQueue } from './job-queue.ts';
 
 const HOUR_MS = 3_600_000;
 /** From here on the pause is an hour anyway, and 2 ** 1024 times 0 would be no number. */
@@ -38,44 +37,25 @@ export interface SavedJob<T> {
   readonly isFailed: boolean;
 }
 
-type Running = readonly [worker: SessionId, key: string];
-
 export class JobTable<T> {
-  readonly #jobs: Tree<string, JobEntry<T>>;
-  /** In the order in which they are taken. */
-  readonly #waiting: Tree<JobEntry<T>, undefined>;
-  readonly #running: Tree<Running, true>;
-  readonly #failed: Tree<number, string>;
+  readonly #jobs = new JobEntries<T>();
+  /** The key of each job is in one of these three. */
+  readonly #waiting = new JobQueue((key) => this.#jobs.numberOf(key));
+  readonly #running = new Map<SessionId, Set<string>>();
+  readonly #failed = new SortedEntries<number, string>();
   #added = 0;
   #failures = 0;
   /** Threads [first, last] that take no more jobs, by the first. */
   #paused: ReadonlyMap<number, number> = new Map();
-
-  /** With the jobs of `other`, in O(1); each of the two may be changed. */
-  constructor(other?: JobTable<T>) {
-    if (other !== undefined) {
-      this.#jobs = other.#jobs.clone();
-      this.#waiting = other.#waiting.clone();
-      this.#running = other.#running.clone();
-      this.#failed = other.#failed.clone();
-      this.#added = other.#added;
-      this.#failures = other.#failures;
-      this.#paused = other.#paused;
-      return;
-    }
-    const { default: BTree } = requirePackage('sorted-btree') as typeof import('sorted-btree');
-    this.#jobs = new BTree<string, JobEntry<T>>(undefined, compareKeys);
-    this.#waiting = new BTree<JobEntry<T>, undefined>(undefined, comparePlaces);
-    this.#running = new BTree<Running, true>(undefined, compareRunning);
-    this.#failed = new BTree<number, string>(undefined, compareKeys);
-  }
+  /** On trial: what each change has replaced. */
+  #replaced: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
 
   get waiting(): number {
     return this.#waiting.size;
   }
 
   get running(): number {
-    return this.#running.size;
+    return [...this.#running.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
   get failed(): number {
@@ -87,30 +67,24 @@ export class JobTable<T> {
   }
 
   has(key: string): boolean {
-    return this.#jobs.has(key);
+    return this.#jobs.get(key) !== undefined;
   }
 
   *list(state: 'waiting' | 'running' | 'failed'): Iterable<JobEntry<T>> {
-    if (state === 'waiting') return yield* this.#waiting.keys();
-    const keys =
-      state === 'running'
-        ? Array.from(this.#running.keys(), ([, key]) => key)
-        : this.#failed.values();
+    let keys = this.#waiting.keys();
+    if (state === 'running') keys = this.workers().flatMap((worker) => this.keysOf(worker));
+    if (state === 'failed') keys = allOf(this.#failed.cursor(), ({ value }) => value);
     for (const key of keys) yield this.#jobs.get(key)!;
   }
 
   /** When the next job is due; Infinity: none waits. */
   firstDue(): number {
-    let first = Number.POSITIVE_INFINITY;
-    for (const { dueAt } of this.#firsts()) first = Math.min(first, dueAt);
-    return first;
+    return this.#waiting.firstDue();
   }
 
-  /** The job that a thread would take now: of the highest priority that has one, the longest due. */
-  next(worker: SessionId, now: number): JobEntry<T> | undefined {
-    if (this.isPaused(incarnationOf(worker))) return undefined;
-    for (const job of this.#firsts()) if (job.dueAt <= now) return job;
-    return undefined;
+  /** The key of the job that a thread would take now. */
+  next(worker: SessionId, now: number): string | undefined {
+    return this.isPaused(incarnationOf(worker)) ? undefined : this.#waiting.next(now);
   }
 
   /** Of a job that runs. */
@@ -133,21 +107,13 @@ export class JobTable<T> {
   }
 
   /** Threads that run jobs. */
-  *workers(): Iterable<SessionId> {
-    for (let at = this.#running.minKey(); at !== undefined; ) {
-      yield at[0];
-      at = this.#running.nextHigherKey([at[0] + 0.5, '']);
-    }
+  workers(): SessionId[] {
+    return [...this.#running.keys()].sort((one, other) => one - other);
   }
 
   /** The keys of `most` of its jobs. */
-  keysOf(worker: SessionId, most = Number.POSITIVE_INFINITY): string[] {
-    const keys: string[] = [];
-    for (const [one, key] of this.#running.keys([worker, ''])) {
-      if (one !== worker || keys.length === most) break;
-      keys.push(key);
-    }
-    return keys;
+  keysOf(worker: SessionId, most?: number): string[] {
+    return [...(this.#running.get(worker) ?? [])].sort().slice(0, most);
   }
 
   /** `thread`: its incarnation. */
@@ -165,18 +131,19 @@ export class JobTable<T> {
   add(key: string, data: T, terms: JobTerms, dueAt: number): void {
     const next = { data: keep(data), terms, dueAt };
     const job = this.#jobs.get(key);
-    if (job?.worker !== undefined) this.#set(changed(job, { next: merged(job.next, next) }));
+    if (job?.worker !== undefined) this.#set({ ...job, next: merged(job.next, next) });
     else if (job === undefined || job.failure !== undefined) this.#begin(key, next);
     else {
       const plannedAt = Math.min(job.plannedAt, dueAt);
-      this.#set(changed(job, { ...merged(job, next), plannedAt }));
+      this.#set({ ...job, ...merged(job, next), plannedAt });
     }
   }
 
   take(worker: SessionId, now: number): JobEntry<T> | undefined {
-    const job = this.next(worker, now);
-    if (job === undefined) return undefined;
-    const taken = changed(job, { worker, attempt: job.attempt + 1 });
+    const key = this.next(worker, now);
+    if (key === undefined) return undefined;
+    const job = this.#jobs.get(key)!;
+    const taken = { ...job, worker, attempt: job.attempt + 1 };
     this.#set(taken);
     return taken;
   }
@@ -201,7 +168,7 @@ export class JobTable<T> {
   giveBack(run: Run): boolean {
     if (!this.isRunning(run)) return false;
     const job = this.#jobs.get(run[0])!;
-    this.#wait(changed(job, { attempt: job.attempt - 1 }));
+    this.#wait({ ...job, attempt: job.attempt - 1 });
     return true;
   }
 
@@ -224,14 +191,33 @@ export class JobTable<T> {
     return lost;
   }
 
-  /** The counters, then each job: restore() takes them in this order. */
-  *states(): Iterable<unknown> {
-    yield [this.#added, this.#failures, ...[...this.#paused].flat()];
-    for (const job of this.#jobs.values()) {
-      const { key, number, attempt, worker, next, error, failure, plannedAt } = job;
-      const own = [...listOf(job), plannedAt];
-      yield [key, number, attempt, worker, error, failure, own, next && listOf(next)];
-    }
+  /** What follows is on trial, until the returned function takes it back. */
+  tryOut(): Undo {
+    const below = this.#replaced;
+    const replaced = (this.#replaced ??= []);
+    const { length } = replaced;
+    const added = this.#added;
+    const failures = this.#failures;
+    const paused = this.#paused;
+    return nestable(() => {
+      this.#replaced = undefined;
+      while (replaced.length > length) {
+        const { key, before } = replaced.pop()!;
+        this.#replace(key, this.#jobs.get(key), before);
+      }
+      this.#replaced = below;
+      this.#added = added;
+      this.#failures = failures;
+      this.#paused = paused;
+    });
+  }
+
+  /** The counters, then each job, as they are now: restore() takes them in this order. */
+  states(): Iterable<unknown> {
+    return statesOf(
+      [this.#added, this.#failures, ...[...this.#paused].flat()],
+      this.#jobs.frozen(),
+    );
   }
 
   /** In the order in which they would be taken. As if every thread had ended. */
@@ -264,22 +250,12 @@ export class JobTable<T> {
     const [key, number, attempt, worker, error, failure, own, next] = values;
     const later = next === undefined ? undefined : nextOf<T>(next);
     const plannedAt = (own as number[])[OWN_PLANNED_AT];
-    const job = new NewJob(key, number, nextOf<T>(own));
-    this.#set(changed(job, { plannedAt, attempt, worker, error, failure, next: later }));
-  }
-
-  /** The earliest job of each priority, the highest priority first. */
-  *#firsts(): Iterable<JobEntry<T>> {
-    const lowest = this.#waiting.maxKey()?.terms.priority;
-    for (let job = this.#waiting.minKey(); job !== undefined; ) {
-      yield job;
-      if (job.terms.priority === lowest) return;
-      job = this.#waiting.nextHigherKey(changed(job, { dueAt: Number.POSITIVE_INFINITY }));
-    }
+    const job = newJob(key, number, nextOf<T>(own));
+    this.#set({ ...job, plannedAt, attempt, worker, error, failure, next: later });
   }
 
   #begin(key: string, next: Next<T>): void {
-    this.#set(new NewJob(key, ++this.#added, next));
+    this.#set(newJob(key, ++this.#added, next));
   }
 
   /** What follows a job that has ended for good: what was added meanwhile, or its next time. */
@@ -299,38 +275,59 @@ export class JobTable<T> {
     const { retries, backoffMs, everyMs } = job.terms;
     if (job.attempt <= retries) {
       const pauseMs = Math.min(backoffMs * 2 ** Math.min(job.attempt - 1, DOUBLINGS_MAX), HOUR_MS);
-      return this.#wait(changed(job, { error, dueAt: now + pauseMs }));
+      return this.#wait({ ...job, error, dueAt: now + pauseMs });
     }
     if (job.next !== undefined || everyMs !== undefined) {
       this.#remove(job);
       return this.#goOn(job, now);
     }
-    this.#set(changed(job, { worker: undefined, error, failure: ++this.#failures }));
+    this.#set({ ...job, worker: undefined, error, failure: ++this.#failures });
     if (this.#failed.size > FAILED_MAX) {
-      this.#remove(this.#jobs.get(this.#failed.get(this.#failed.minKey()!)!)!);
+      const [oldest] = this.list('failed');
+      this.#remove(oldest);
     }
   }
 
   /** The job waits again, with what was added while it ran. */
   #wait(job: JobEntry<T>): void {
     const added = job.next && merged(job, job.next);
-    this.#set(changed(job, { ...added, worker: undefined, next: undefined }));
+    this.#set({ ...job, ...added, worker: undefined, next: undefined });
   }
 
   #set(job: JobEntry<T>): void {
-    const before = this.#jobs.get(job.key);
-    if (before !== undefined) this.#remove(before);
-    this.#jobs.set(job.key, job);
-    if (job.worker !== undefined) this.#running.set([job.worker, job.key], true);
-    else if (job.failure !== undefined) this.#failed.set(job.failure, job.key);
-    else this.#waiting.set(job, undefined);
+    this.#replace(job.key, this.#jobs.get(job.key), job);
   }
 
   #remove(job: JobEntry<T>): void {
-    this.#jobs.delete(job.key);
-    if (job.worker !== undefined) this.#running.delete([job.worker, job.key]);
-    else if (job.failure !== undefined) this.#failed.delete(job.failure);
-    else this.#waiting.delete(job);
+    this.#replace(job.key, job, undefined);
+  }
+
+  /** The queue asks for the numbers of its jobs: a job leaves it BEFORE its entry changes. */
+  #replace(key: string, before: JobEntry<T> | undefined, job: JobEntry<T> | undefined): void {
+    const running = this.#running;
+    this.#replaced?.push({ key, before });
+    if (before?.worker !== undefined) {
+      const keys = running.get(before.worker)!;
+      keys.delete(key);
+      if (keys.size === 0) running.delete(before.worker);
+    } else if (before?.failure !== undefined) this.#failed.delete(before.failure);
+    else if (before !== undefined) this.#waiting.delete(before);
+    if (job === undefined) return this.#jobs.delete(key);
+    this.#jobs.set(job);
+    const { worker, failure } = job;
+    if (worker !== undefined)
+      running.set(worker, (running.get(worker) ?? new Set<string>()).add(key));
+    else if (failure !== undefined) this.#failed.set(failure, key, 0);
+    else this.#waiting.add(job);
+  }
+}
+
+function* statesOf<T>(counters: number[], jobs: Iterable<JobEntry<T>>): Iterable<unknown> {
+  yield counters;
+  for (const job of jobs) {
+    const { key, number, attempt, worker, next, error, failure, plannedAt } = job;
+    const own = [...listOf(job), plannedAt];
+    yield [key, number, attempt, worker, error, failure, own, next && listOf(next)];
   }
 }
 
@@ -348,16 +345,4 @@ function listOf<T>({ data, terms, dueAt }: Next<T>): unknown[] {
 function nextOf<T>(list: readonly unknown[]): Next<T> {
   const [data, dueAt, priority, retries, backoffMs, everyMs] = list as [T, ...number[]];
   return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs } };
-}
-
-function comparePlaces<T>(one: JobEntry<T>, other: JobEntry<T>): number {
-  return (
-    other.terms.priority - one.terms.priority ||
-    one.dueAt - other.dueAt ||
-    one.number - other.number
-  );
-}
-
-function compareRunning(one: Running, other: Running): number {
-  return one[0] - other[0] || compareKeys(one[1], other[1]);
 }

@@ -24,6 +24,8 @@ export interface JobSource<T> {
   until(isDone: () => boolean, signal: AbortSignal): Promise<unknown>;
   /** undefined: other threads were faster. */
   take(): Promise<Job<T> | undefined>;
+  /** False: the view has seen the end of this attempt. */
+  isRunning(job: Job<T>): boolean;
   finish(job: Job<T>): Promise<unknown>;
   fail(job: Job<T>, error: unknown): Promise<unknown>;
   giveBack(job: Job<T>): Promise<unknown>;
@@ -42,21 +44,21 @@ export class JobWorkers<T> {
   }
 
   /** Resolves once `signal` is raised or the log is closed, and the jobs have ended. */
-  async work(run: RunJob<T>, signal: AbortSignal | undefined): Promise<void> {
-    while (!signal?.aborted) {
+  async work(run: RunJob<T>, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
       try {
         const job = await this.#next(signal);
-        if (signal?.aborted) return void (await this.#end(job, () => this.#source.giveBack(job)));
+        if (signal.aborted) return void (await this.#end(job, () => this.#source.giveBack(job)));
         await this.#run(job, run);
       } catch (error) {
-        if (signal?.aborted || codeOf(error) === 'ERR_CLOSED') return;
+        if (signal.aborted || codeOf(error) === 'ERR_CLOSED') return;
         if (FINAL.has(codeOf(error))) throw error;
         await pause(PAUSE_MS, signal);
       }
     }
   }
 
-  async #next(signal: AbortSignal | undefined): Promise<Job<T>> {
+  async #next(signal: AbortSignal): Promise<Job<T>> {
     for (let isBack = false; ; isBack = true) {
       await this.#line.stand(signal, isBack);
       let taking: Promise<Job<T> | undefined>;
@@ -72,21 +74,27 @@ export class JobWorkers<T> {
   }
 
   /** Rejects with ERR_ABORTED. */
-  async #untilDue(signal: AbortSignal | undefined): Promise<void> {
+  async #untilDue(signal: AbortSignal): Promise<void> {
     for (;;) {
       // It may have been raised while another thread got the job.
-      if (signal?.aborted) throw abortedError(signal);
+      if (signal.aborted) throw abortedError(signal);
       const dueAt = this.#source.dueAt();
       const waitMs = dueAt - Date.now();
       if (waitMs <= 0) return;
+      const isEarlier = (): boolean => this.#source.dueAt() < dueAt;
+      if (dueAt === Number.POSITIVE_INFINITY) {
+        // A timer and a signal of its own would cost more than the next job.
+        await this.#source.until(isEarlier, signal);
+        continue;
+      }
       const wait = new AbortController();
       const stop = (): void => wait.abort();
       const forget = whenAborted(signal, stop);
       const timer = setTimeout(stop, Math.min(waitMs, LOOK_MS_MAX));
       try {
-        await this.#source.until(() => this.#source.dueAt() < dueAt, wait.signal);
+        await this.#source.until(isEarlier, wait.signal);
       } catch (error) {
-        if (signal?.aborted || !wait.signal.aborted) throw error;
+        if (signal.aborted || !wait.signal.aborted) throw error;
       } finally {
         clearTimeout(timer);
         forget();
@@ -102,7 +110,8 @@ export class JobWorkers<T> {
     } catch (error) {
       end = () => source.fail(job, error);
     }
-    await this.#end(job, end);
+    if (source.isRunning(job)) await this.#end(job, end);
+    else source.ended(job);
   }
 
   /** Says it until the log has it: otherwise the job would stay with this thread. */

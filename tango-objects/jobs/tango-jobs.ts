@@ -13,7 +13,7 @@ import { inTurns } from '../../runtime/log/loop-turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
-import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import type { Undo } from '../../runtime/objects/base/trials.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { shown } from '../kept-value.ts';
@@ -112,6 +112,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       dueAt: () => this.#dueAt(),
       until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
       take: () => this.#take(),
+      isRunning: ({ run }) => this.#table.isRunning(run),
       finish: ({ run }) => this.#end(run, [FINISH, ...run, Date.now()]),
       fail: ({ run }, error) => this.#fail(run, error),
       giveBack: ({ run }) => this.#end(run, [GIVE_BACK, ...run]),
@@ -283,7 +284,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   protected freeze(): FrozenState {
-    return { slices: slicesOf(new JobTable(this.#table).states()) };
+    return { slices: slicesOf(this.#table.states()) };
   }
 
   protected restoring(): Restoring {
@@ -301,11 +302,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   protected override tryOut(): Undo {
-    const table = this.#table;
-    this.#table = new JobTable(table);
-    return nestable(() => {
-      this.#table = table;
-    });
+    return this.#table.tryOut();
   }
 
   #operationOf(data: T, options: JobOptions): Operation<T> & { readonly 0: typeof ADD } {
@@ -334,6 +331,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const stop = new AbortController();
     if (signal?.aborted) stop.abort();
     const forget = whenAborted(signal, () => stop.abort());
+    // While this listens, a wait for a job does not have to add a listener and remove it again.
+    whenAborted(stop.signal, forget);
     const work = async (): Promise<void> => {
       try {
         await this.#workers.work(run, stop.signal);
