@@ -12,7 +12,11 @@ export type MapChange<K = unknown, V = unknown> =
     }
   | { readonly touch: K; readonly expiresAt: number }
   | { readonly delete: K; readonly expired?: true }
-  | { readonly clearRange: RangeOptions<K> }
+  | {
+      readonly clearRange: RangeOptions<K>;
+      /** With `offset` or `limit`: the caller's time. They do not count entries that were due then. */
+      readonly now?: number;
+    }
   | { readonly clear: true };
 
 export type SetChange<T = unknown> =

@@ -3,6 +3,7 @@ import { invalid } from '../runtime/log/arguments.ts';
 import { ON_TRIAL } from '../runtime/objects/records/log-reference.ts';
 import type { MapChange } from './described-changes.ts';
 import type { KeyRange } from './key-range.ts';
+import { TIMELESS } from './versioned-entries.ts';
 
 /** What a change does. */
 export const SET = 0;
@@ -66,7 +67,8 @@ export function describeOperation(operation: Operation<unknown>): MapChange {
     case CLEAR:
       return { clear: true };
     case CLEAR_RANGE:
-      return { clearRange: operation[1] };
+      if (operation[2] === TIMELESS) return { clearRange: operation[1] };
+      return { clearRange: operation[1], now: operation[2] };
     case DELETE:
       return { delete: key };
     case EXPIRE:

@@ -1,5 +1,6 @@
 /** What the cases of a contract run in: two clients of one log, and objects that were not used yet. */
 
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { attach, type Tango } from '../../tango.ts';
 import type { TangoCounter } from '../../tango-counter.ts';
 import { LINKS, OpenedLogs } from '../opened-logs.ts';
@@ -23,9 +24,15 @@ export class CaseWorld {
     this.witness = witness;
   }
 
-  static async open(): Promise<CaseWorld> {
+  /** `place`: where the log is kept; by default in memory. */
+  static async open(place: OpenOptions = {}): Promise<CaseWorld> {
     const logs = new OpenedLogs();
-    const tango = await logs.open({ logBytes: LOG_BYTES, compaction: false, link: 'direct' });
+    const tango = await logs.open({
+      ...place,
+      logBytes: LOG_BYTES,
+      compaction: false,
+      link: 'direct',
+    });
     const other = logs.add(await attach(tango.handle, { link: LINKS.at(-1) }));
     return new CaseWorld(logs, tango, other, await tango.counter('witness'));
   }

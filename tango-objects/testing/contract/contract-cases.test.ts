@@ -212,8 +212,30 @@ class KeysOfAnySize extends Right {
   }
 }
 
-const [MODEL, REPLAY, CONVERGES, HISTORY, CONFLICTS, TRIAL, NOTHING, VALUES, REFUSED, LARGE] =
-  Object.keys(CONTRACT_CASES);
+class DescribesByChance extends Right {
+  static calls = 0;
+  static readonly describe = (): number => DescribesByChance.calls++;
+}
+
+/** An export reads it as a map, which makes another thing of its checkpoint than of its changes. */
+class PassesForAMap extends Right {
+  static override readonly typeName = 'map';
+}
+
+const [
+  MODEL,
+  REPLAY,
+  CONVERGES,
+  HISTORY,
+  FEED,
+  LISTED,
+  CONFLICTS,
+  TRIAL,
+  NOTHING,
+  VALUES,
+  REFUSED,
+  LARGE,
+] = Object.keys(CONTRACT_CASES);
 const WRONG: readonly (readonly [caseName: string, type: typeof Right, message: RegExp])[] = [
   [MODEL, TellsWhatIsThere, /what set\(.*\) gives/],
   [MODEL, StaysOnTrial, /the object|gives|the body/],
@@ -221,6 +243,8 @@ const WRONG: readonly (readonly [caseName: string, type: typeof Right, message: 
   [CONVERGES, ReadsWithoutPlayback, /gives/],
   [CONVERGES, DependsOnTheView, /client \d|gives|the body/],
   [HISTORY, SharesItsState, /position/],
+  [FEED, DescribesByChance, /the feed of the other client/],
+  [LISTED, PassesForAMap, /its lines|apply|restore/],
   [CONFLICTS, ReadsAnotherKey, /get\('a'\) with set\('a', 2\) meanwhile: attempts=1, expected=2/],
   [CONFLICTS, ChangesTheWhole, /get\('a'\) with set\('b', 2\) meanwhile: attempts=2, expected=1/],
   [TRIAL, StaysOnTrial, /the object, once a body has thrown|the body/],

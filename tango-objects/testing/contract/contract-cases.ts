@@ -1,5 +1,8 @@
 /** The cases that every object passes. Each throws what is wrong, with the calls that show it. */
 import fc from 'fast-check';
+import type { Fields } from '../../export/class-lines.ts';
+import { fieldsOf } from '../../export/json-lines.ts';
+import type { Tango } from '../../tango.ts';
 import type { CaseWorld } from './case-world.ts';
 import { findsConflicts } from './conflict-case.ts';
 import {
@@ -32,6 +35,8 @@ export const CONTRACT_CASES: Readonly<Record<string, ContractCase>> = {
   'a view that is opened late is what the live one is, from the log or a checkpoint': replays,
   'two views that change it in turns are the same at the same position': converges,
   'is in history what it was at each position': remembers,
+  'a feed tells of each step that changes it, and of no body that throws': tells,
+  'is listed and exported alike from the log and from a checkpoint': exportsAlike,
   'conflicts where it says so, and nowhere else': findsConflicts,
   'a body that throws leaves the view as it was': takesBack,
   'a call that changes nothing appends nothing': appendsOnlyChanges,
@@ -109,6 +114,65 @@ async function remembers(contract: ObjectContract, world: CaseWorld, draw: Draw)
       expectSame(contract.observe(past), state, `the object at position ${position}`);
     }
   });
+}
+
+async function tells(contract: ObjectContract, world: CaseWorld, draw: Draw) {
+  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 3) }, async (steps) => {
+    const [caller, other] = await world.openTwo(contract);
+    let model = new ModelCaller(contract);
+    for (const step of steps) {
+      const [before, from] = [model.copy(), await caller.tango.sync()];
+      model = await take(caller, model, step);
+      const told = await feedOf(caller.tango, caller.name, from);
+      expectSame(await feedOf(other.tango, other.name, from), told, 'the feed of the other client');
+      if (!model.isLike(before))
+        expectSame(told.length > 0, true, 'whether the feed tells a change');
+      if (step.how.startsWith('transact') && step.end === 'throws')
+        expectSame(told, [], 'the feed');
+    }
+  });
+}
+
+/** What an import makes of the lines is tested in cli/store-tools/contracts.test.ts. */
+async function exportsAlike(contract: ObjectContract, world: CaseWorld, draw: Draw) {
+  const { tango, other } = world;
+  await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 8) }, async (steps) => {
+    const [caller] = await world.openTwo(contract);
+    const { name } = caller;
+    const listed = async (client: Tango) =>
+      (await client.objects()).find(({ object }) => object === name);
+    await takeAll(caller, new ModelCaller(contract), steps);
+    const info = await listed(tango);
+    // Locks are no objects of their own.
+    expectSame(info?.class, contract.type.keeper ? undefined : contract.type.typeName, 'its class');
+    if (info === undefined) return;
+    const lines = await exportOf(tango, [name]);
+    await tango.forget(await tango.checkpoint());
+    const { bytes = 0, elements } = (await listed(other)) ?? {};
+    expectSame([bytes > 0, elements], [true, info.elements], 'its size after a checkpoint');
+    // An application's class is exported as bytes: its changes at first, and now its state.
+    if (!('state' in lines[0])) expectSame(await exportOf(other, [name]), lines, 'its lines');
+  });
+}
+
+/** The operations on an object from a position on. */
+export async function feedOf(tango: Tango, name: string, from: number): Promise<unknown[]> {
+  const told: unknown[] = [];
+  for await (const { updates } of tango.changes({
+    objects: [name],
+    from,
+    to: await tango.sync(),
+  })) {
+    for (const { operation } of updates) told.push(operation);
+  }
+  return told;
+}
+
+/** Without the first line and the last. */
+export async function exportOf(tango: Tango, objects?: string[]): Promise<Fields[]> {
+  const lines: Fields[] = [];
+  for await (const line of tango.export({ objects })) lines.push(fieldsOf(line));
+  return lines.slice(1, -1);
 }
 
 async function takesBack(contract: ObjectContract, world: CaseWorld, draw: Draw) {

@@ -10,35 +10,47 @@ import { killStress } from '../stress/kill-stress.ts';
 import type { ClientRecord } from '../stress/object-history.ts';
 import { type PlannedContractCall, wrongCalls } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
+import { PLACES, Places } from './places.ts';
 
-const ROUNDS = amount('ROUNDS', { short: 0, long: 3 });
+/** In each place. */
+const ROUNDS = amount('ROUNDS', { short: 0, long: 1 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const AGAIN = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
 /** A history of each round is short enough for the search. */
 const CALLS_A_ROUND = 80 * CONTRACTS.length;
 
 const stress = suite('contract stress');
+const places = new Places();
+
+stress.after(() => places.close());
 
 /** Not at all in a short run, unless the environment asks for it. */
 const ifAny = ROUNDS > 0 ? stress : () => {};
 
-ifAny(`calls of four threads are linearizable, with kills, in rounds: ${ROUNDS}`, async () => {
-  const options = { seed: SEED, again: AGAIN, clients: 4, lanes: 1, killEveryMs: 60 };
-  const calls: Record<string, number> = {};
-  await killStress(options, async (one) => {
-    for (let round = 1; round <= ROUNDS; round++) {
-      const { records, digests } = await one.round('contracts', { operations: CALLS_A_ROUND });
-      assert.equal(wrongCalls(records), []);
-      assert.is(new Set(digests).size, 1, 'all views are the same');
-      for (const { input, outcome } of records) {
-        const { contract } = input as PlannedContractCall;
-        if (outcome === 'ok') calls[contract] = (calls[contract] ?? 0) + 1;
-      }
-    }
-  });
-  console.log(`  ${AGAIN}\n  ${JSON.stringify(calls)}`);
-  for (const { name } of CONTRACTS) assert.ok(calls[name] > 0, `calls of each contract: ${name}`);
-});
+for (const place of PLACES) {
+  ifAny(
+    `calls of four threads are linearizable, with kills, ${place}, in rounds: ${ROUNDS}`,
+    async () => {
+      const log = await places.newLog(place);
+      const options = { seed: SEED, again: AGAIN, clients: 4, lanes: 1, killEveryMs: 60, log };
+      const calls: Record<string, number> = {};
+      await killStress(options, async (one) => {
+        for (let round = 1; round <= ROUNDS; round++) {
+          const { records, digests } = await one.round('contracts', { operations: CALLS_A_ROUND });
+          assert.equal(wrongCalls(records), []);
+          assert.is(new Set(digests).size, 1, 'all views are the same');
+          for (const { input, outcome } of records) {
+            const { contract } = input as PlannedContractCall;
+            if (outcome === 'ok') calls[contract] = (calls[contract] ?? 0) + 1;
+          }
+        }
+      });
+      console.log(`  ${AGAIN}\n  ${JSON.stringify(calls)}`);
+      for (const { name } of CONTRACTS)
+        assert.ok(calls[name] > 0, `calls of each contract: ${name}`);
+    },
+  );
+}
 
 stress('tells a call that no client can have made at its time, of any contract', () => {
   const record = (

@@ -1,4 +1,4 @@
-/** What jobs do as long as no thread works on them. */
+/** What jobs do as long as no thread works on them. Threads do in places.test.ts. */
 import fc from 'fast-check';
 import type { JobOptions } from '../../jobs/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -22,6 +22,10 @@ class JobsModel {
     return Object.entries(this.data).sort(([one], [other]) => (one < other ? -1 : 1));
   }
 
+  counted(): number {
+    return this.held().length;
+  }
+
   addAndDelete(data: unknown, key: string): boolean {
     this.add(data, { key });
     return this.delete(key);
@@ -36,6 +40,7 @@ function heldBy(jobs: TangoJobs): unknown[] {
 
 const key = fc.constantFrom('a', 'b', 'c');
 const value = fc.oneof(fc.integer({ min: 0, max: 999 }), fc.constant(undefined));
+const ms = fc.constantFrom(undefined, 1.5, 60_000);
 const priority = fc.integer({ min: -1, max: 1 });
 
 export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
@@ -44,12 +49,17 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
   model: JobsModel,
   observe: (jobs) => (jobs instanceof TangoJobs ? heldBy(jobs) : jobs.held()),
   calls: fc.oneof(
-    { weight: 3, arbitrary: call('add', value, fc.record({ key, priority })) },
+    {
+      weight: 3,
+      arbitrary: call('add', value, fc.record({ key, priority, delayMs: ms, everyMs: ms })),
+    },
     { weight: 2, arbitrary: call('delete', key) },
     call('held'),
+    call('counted'),
     call('addAndDelete', value, key),
   ),
   composed: (jobs) => ({
+    counted: () => jobs.stats().waiting,
     held: () => heldBy(jobs),
     addAndDelete: (data: unknown, one: string) => {
       jobs.addSync(data, { key: one });
@@ -72,6 +82,7 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
         [['delete', 'b'], '.x.'],
         [['addAndDelete', 3, 'a'], 'x.x'],
         [['held'], 'xxx'],
+        [['counted'], 'xxx'],
       ],
     },
   ],

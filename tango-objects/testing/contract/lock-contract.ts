@@ -1,6 +1,6 @@
 /**
  * What a lock does for one that takes it and frees it at once. Its tokens, its line, and the death of a
- * holder are tested in tango-lock.test.ts.
+ * holder are tested in tango-lock.test.ts and places.test.ts.
  */
 import fc from 'fast-check';
 import { TangoLock } from '../../tango-lock.ts';
@@ -13,19 +13,33 @@ class LockModel {
   take(): boolean {
     return true;
   }
+
+  share(permits: number, wanted: number): number[] {
+    return [Math.min(permits, wanted), Math.min(permits, wanted)];
+  }
 }
+
+const few = fc.integer({ min: 1, max: 4 });
 
 export const lockContract: ObjectContract<TangoLock, LockModel> = {
   name: 'lock',
   type: TangoLock,
   model: LockModel,
   observe: ({ waiting, holder }) => [waiting, holder],
-  calls: fc.oneof(call('take'), call('waiting'), call('holder')),
+  calls: fc.oneof(call('take'), call('share', few, few), call('waiting'), call('holder')),
   composed: (lock) => ({
     take: () => {
       const hold = lock.tryAcquireSync();
       hold?.releaseSync();
       return hold !== undefined;
+    },
+    /** How many requests get a permit, and how many different tokens the holders have. */
+    share: (permits: number, wanted: number) => {
+      const shared = lock.usedAs({ permits, durability: undefined });
+      const holds = Array.from({ length: wanted }).flatMap(() => shared.tryAcquireSync() ?? []);
+      const tokens = new Set(lock.holders.map(({ token }) => token));
+      for (const hold of holds) hold.releaseSync();
+      return [holds.length, tokens.size];
     },
   }),
   conflicts: [
@@ -34,6 +48,7 @@ export const lockContract: ObjectContract<TangoLock, LockModel> = {
       meanwhile: [['take']],
       inBody: [
         [['take'], 'x'],
+        [['share', 2, 3], 'x'],
         [['holder'], 'x'],
         [['waiting'], 'x'],
       ],

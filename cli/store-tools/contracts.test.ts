@@ -1,0 +1,55 @@
+/** The end of every object's contract: what a running log exports is imported as the same object. */
+import { Readable } from 'node:stream';
+import fc from 'fast-check';
+import { suite } from 'uvu';
+import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { open } from '../../tango-objects/tango.ts';
+import { CONTRACTS } from '../../tango-objects/testing/contract/contracts.ts';
+import {
+  Caller,
+  expectSame,
+  ModelCaller,
+} from '../../tango-objects/testing/contract/object-contract.ts';
+import { PLACES, Places } from '../../tango-objects/testing/contract/places.ts';
+import { stepsOf, take } from '../../tango-objects/testing/contract/steps.ts';
+import { importStore } from './import-store.ts';
+
+const SEED = Number(process.env.SEED ?? 1);
+const OBJECTS_A_CONTRACT = 3;
+
+const imports = suite('imported contracts');
+const places = new Places();
+
+imports.after(() => places.close());
+
+for (const [i, place] of PLACES.entries()) {
+  inLongRun(imports)(
+    `objects go on as their models do, exported ${place}, SEED=${SEED}`,
+    async () => {
+      const objects = CONTRACTS.flatMap((contract) => {
+        const draw = { seed: PLACES.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };
+        return fc.sample(stepsOf(contract.calls, 12), draw).map((steps, n) => {
+          return {
+            contract,
+            steps,
+            name: `${contract.name} ${n}`,
+            model: new ModelCaller(contract),
+          };
+        });
+      });
+      const directory = places.newDirectory();
+      for (const options of [await places.newLog(place), { directory }]) {
+        await using tango = await open(options);
+        for (const one of objects) {
+          const caller = await Caller.open(one.contract, tango, one.name);
+          expectSame(caller.observe(), one.model.observe(), one.name);
+          for (const step of one.steps) one.model = await take(caller, one.model, step);
+        }
+        if (options.directory === directory) continue;
+        await importStore(directory, Readable.from(tango.export(), { objectMode: false }));
+      }
+    },
+  );
+}
+
+imports.run();

@@ -1,0 +1,177 @@
+/**
+ * The contracts on disk and over etcd, on both links. And in every place, what no model can say: that jobs
+ * and permits pass from killed threads to others, and what exports, history and feeds show of that.
+ */
+import { once } from 'node:events';
+import { extname } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import fc from 'fast-check';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
+import type { JobChange } from '../../jobs/job-operation.ts';
+import { TangoJobs } from '../../jobs/tango-jobs.ts';
+import { attach, type Tango } from '../../tango.ts';
+import { TangoLock } from '../../tango-lock.ts';
+import { chosen } from '../chosen-cases.ts';
+import { OpenedLogs } from '../opened-logs.ts';
+import { CaseWorld } from './case-world.ts';
+import { CONTRACT_CASES, exportOf, feedOf } from './contract-cases.ts';
+import { CONTRACTS } from './contracts.ts';
+import type { HolderOrder } from './holder-worker.ts';
+import { Caller, expectSame, ModelCaller } from './object-contract.ts';
+import { PLACES, Places } from './places.ts';
+import { stepsOf, take } from './steps.ts';
+
+const SEED = Number(process.env.SEED ?? 1);
+const RUNS = amount('RUNS', { short: 1, long: 1 });
+/** On each link. */
+const KILLS = amount('KILLS', { short: 2, long: 2 });
+const JOBS_A_THREAD = 20;
+const JOBS = 2 * KILLS * JOBS_A_THREAD + 10;
+const PERMITS = 3;
+const WAIT_MS_MAX = 120_000;
+const WORKER = new URL(`./holder-worker${extname(import.meta.url)}`, import.meta.url);
+
+const all = chosen(suite('places'));
+const test = inLongRun(all);
+const logs = new OpenedLogs({
+  logBytes: 2 ** 26,
+  actorThreads: 1,
+  compaction: false,
+  link: 'direct',
+});
+const places = new Places();
+
+all.after.each(() => logs.close());
+all.after(() => places.close());
+
+/** A client on each link; over etcd, they belong to two owners, as those of two processes do. */
+async function twoClients(place: string): Promise<Tango[]> {
+  const options = await places.newLog(place);
+  const tango = await logs.openWithThreads(options);
+  if (options.etcd === undefined)
+    return [tango, logs.add(await attach(tango.handle, { link: 'mailbox' }))];
+  return [tango, await logs.openWithThreads({ ...options, link: 'mailbox' })];
+}
+
+for (const place of PLACES.slice(1)) {
+  test(`every object passes every case ${place}, SEED=${SEED}`, async () => {
+    const world = await CaseWorld.open(await places.newLog(place));
+    try {
+      // Case by case: the large values come last, and are in no checkpoint.
+      for (const [name, check] of Object.entries(CONTRACT_CASES)) {
+        for (const contract of CONTRACTS) {
+          const checked = check(contract, world, { seed: SEED, runs: RUNS, shrinks: false });
+          await within(WAIT_MS_MAX, 'its end', checked).catch((cause: Error) => {
+            throw new Error(`${contract.name}: ${name}: ${cause.message}`, { cause });
+          });
+        }
+      }
+    } finally {
+      await world.close();
+    }
+  });
+
+  test(`two clients take turns, and one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
+    const clients = await twoClients(place);
+    for (const contract of CONTRACTS) {
+      const { name, options, calls } = contract;
+      const later = { ...contract, options: Object.assign({ durability: 'later' }, options) };
+      const callers = [
+        await Caller.open(later, clients[0], name),
+        await Caller.open(contract, clients[1], name),
+      ];
+      const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 8 * RUNS }).flat();
+      let model = new ModelCaller(contract);
+      for (const [i, step] of steps.entries()) {
+        await clients[i % 2].sync();
+        expectSame(callers[i % 2].observe(), model.observe(), `${name} before step ${i}`);
+        model = await take(callers[i % 2], model, step);
+      }
+    }
+  });
+}
+
+for (const place of PLACES) {
+  test(`jobs and permits of killed threads pass to others, ${place}, SEED=${SEED}`, async () => {
+    const clients = await twoClients(place);
+    const [tango, other] = clients;
+    const [jobs, tokens] = [await tango.jobs('jobs'), await tango.map<string, number[]>('tokens')];
+    const lock = await tango.lock('lock', { permits: PERMITS });
+    const keys = Array.from({ length: JOBS }, (_, i) => `job ${i}`).sort();
+    await Promise.all(keys.map((key) => jobs.add(0, { key, backoffMs: 1, retries: 1000 })));
+    const from = await tango.sync();
+    const kept = await Promise.all(clients.map((one, seat) => killHolders(one, seat, keys)));
+
+    const its = await other.jobs('jobs');
+    await its.add('fails', { key: 'fails', retries: 1, backoffMs: 1 });
+    await tango.sync();
+    const work = jobs.work(async (job) => {
+      if (job.data === 'fails') throw new Error('as always');
+      await using hold = await lock.acquire();
+      await tango.transact(() => {
+        tokens.updateSync(job.key, (before = []) => [...before, hold.token]);
+        job.finishSync();
+      });
+    });
+    await until('all jobs have ended', () => tokens.size === JOBS && jobs.stats().failed === 1);
+    await jobs.drain();
+    await until('all permits are free', () => lock.holders.length + lock.waiting === 0);
+    const used = [...tokens.values()].flat();
+    assert.equal([used.length, new Set(used).size], [JOBS, JOBS], 'once each, with its own token');
+    await other.sync();
+    assert.equal(its.stats(), { waiting: 0, running: 0, failed: 1, lateMs: 0 });
+
+    const told = (await feedOf(other, 'jobs', from)) as JobChange[];
+    assert.equal(told.flatMap((one) => ('finish' in one ? one.finish : [])).sort(), keys);
+    const back = told.flatMap((one) => ('giveBack' in one ? one.giveBack : []));
+    for (const { key, position } of kept.flat()) {
+      const past = await other.at(position);
+      const running = (await past.object(TangoJobs, 'jobs')).list('running');
+      assert.ok(running.some((job) => job.key === key) && back.includes(key), key);
+      const { length } = (await past.object(TangoLock, 'lock')).holders;
+      assert.ok(length >= 1 && length <= PERMITS, `holders: ${length}`);
+    }
+    await logs.close();
+    await work;
+  });
+}
+
+/** Resolves to the job that each thread had, and a position at which it had it. */
+async function killHolders(tango: Tango, seat: number, keys: readonly string[]) {
+  const kept: { key: string; position: number }[] = [];
+  for (let i = 0; i < KILLS; i++) {
+    const workerData: HolderOrder = {
+      handle: tango.handle,
+      link: seat === 0 ? 'direct' : 'mailbox',
+      permits: PERMITS,
+      keeps: 1 + ((SEED + 3 * i + seat) % 10),
+      jobsMax: JOBS_A_THREAD,
+    };
+    const worker = new Worker(WORKER, { workerData });
+    try {
+      const [key] = await within(WAIT_MS_MAX, 'a job and a permit', once(worker, 'message'));
+      kept.push({ key, position: await tango.sync() });
+      // The next thread begins from this checkpoint.
+      const [lines, objects] = await Promise.all([
+        exportOf(tango),
+        tango.objects(),
+        tango.checkpoint(),
+        worker.terminate(),
+      ]);
+      assert.equal(
+        lines.flatMap((line) => line.key ?? []).sort(),
+        keys,
+        'each is done, or still a job',
+      );
+      assert.equal(objects.map(({ object }) => object).sort(), ['jobs', 'tokens']);
+    } finally {
+      await worker.terminate();
+    }
+  }
+  return kept;
+}
+
+all.run();
