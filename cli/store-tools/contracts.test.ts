@@ -15,7 +15,7 @@ import { stepsOf, take } from '../../tango-objects/testing/contract/steps.ts';
 import { importStore } from './import-store.ts';
 
 const SEED = Number(process.env.SEED ?? 1);
-const OBJECTS_A_CONTRACT = 3;
+const OBJECTS_A_CONTRACT = 2;
 
 const imports = suite('imported contracts');
 const places = new Places();

@@ -1,15 +1,16 @@
 /**
- * Many entries that expire, beside as many that do not: the memory of each, and the longest pause of the
- * event loop while they are set. Then the clock is moved, so that all fall due at once, and they are swept.
+ * Many entries that expire and many delayed jobs, beside a map with the same keys and values: the memory of
+ * each, and the longest pause of the event loop while they are added. Then the clock is moved, so that all
+ * fall due at once: entries are swept, and jobs are done.
  */
+import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { open, type TangoMap, type TangoSortedMap } from '../../../index.ts';
+import { open, type TangoJobs, type TangoMap, type TangoSortedMap } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';
 import { latencySpread, rateResult, spreadOf } from '../../harness/measure.ts';
-import { timed } from './elements.ts';
 
 const TTL_MS = 3_600_000;
 const AT_ONCE = 250;
@@ -17,8 +18,9 @@ const LOOK_MS = 10;
 
 const parameters = {
   logMib: { quick: 32, full: 1024 },
-  kinds: { quick: ['map'], full: ['map', 'sorted map'] },
+  kinds: { quick: ['map', 'jobs'], full: ['map', 'sorted map', 'jobs'] },
   entries: { quick: 10_000, full: 1_000_000 },
+  jobsDone: { quick: 500, full: 100_000 },
 } as const;
 
 type Case = { readonly kind: string; readonly entries: number; readonly expires: boolean };
@@ -27,52 +29,119 @@ type AnyMap = TangoMap | TangoSortedMap;
 export const experiment: Experiment<typeof parameters> = {
   name: 'expiry',
   title: 'Entries that expire',
-  description: 'A million entries with deadlines: their memory, and the sweep when all fall due.',
+  description: 'A million deadlines or delayed jobs: memory and pauses, also when all fall due.',
   parameters,
-  async run({ logMib, kinds, entries }, report) {
+  async run({ logMib, kinds, entries, jobsDone }, report) {
     for (const kind of kinds) {
-      for (const expires of [false, true])
-        await measure(logMib * MIB, { kind, entries, expires }, report);
+      for (const expires of kind === 'jobs' ? [true] : [false, true]) {
+        await using tango = await open({ logBytes: logMib * MIB, link: 'direct' });
+        const one = { kind, entries, expires };
+        if (kind === 'jobs')
+          await measureJobs(await tango.jobs('m'), Math.min(jobsDone, entries), one, report);
+        else
+          await measureMap(
+            await (kind === 'map' ? tango.map('m') : tango.sortedMap('m')),
+            one,
+            report,
+          );
+        // Or it might be collected while the next one is weighed.
+        await tango.drop('m');
+      }
     }
   },
 };
 
-async function measure(logBytes: number, one: Case, report: Report): Promise<void> {
-  await using tango = await open({ logBytes, link: 'direct' });
-  const map = await (one.kind === 'map' ? tango.map('m') : tango.sortedMap('m'));
-  const before = heapBytes();
-  const { pauseMs } = await timed(() => load(map, one));
-  report.add(latencySpread('load, pause', [pauseMs], one));
-  report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: one });
-  if (one.expires) await sweep(map, one, report);
-  // Or it might be collected while the next map is weighed.
-  await map.clear();
-}
-
-async function load(map: AnyMap, { entries, expires }: Case): Promise<void> {
-  const options = expires ? { ttlMs: TTL_MS } : undefined;
-  for (let from = 0; from < entries; from += AT_ONCE) {
-    const length = Math.min(AT_ONCE, entries - from);
-    await Promise.all(Array.from({ length }, (_, i) => map.set(`entry-${from + i}`, i, options)));
-    await setImmediate();
-  }
-}
-
-async function sweep(map: AnyMap, one: Case, report: Report): Promise<void> {
-  const { now } = Date;
-  Date.now = () => now() + TTL_MS;
-  try {
+async function measureMap(map: AnyMap, one: Case, report: Report): Promise<void> {
+  const options = one.expires ? { ttlMs: TTL_MS } : undefined;
+  await load((key, value) => map.set(key, value, options), one, report);
+  if (!one.expires) return;
+  await whenDue(async () => {
     const startMs = performance.now();
     if (!map.keys().next().done) throw new Error('a read has shown an entry that is due');
     report.add(latencySpread('first read of a backlog', [performance.now() - startMs], one));
-    const { ms, pauseMs } = await timed(async () => {
+    const ms = await withPauses('sweep', one, report, async () => {
       while (map.size > 0) await setTimeout(LOOK_MS);
     });
     const rounds = [(one.entries * 1000) / ms];
     report.add(rateResult('sweep', 'entries/s', { ...spreadOf(rounds), rounds }, one));
-    report.add(latencySpread('sweep, pause', [pauseMs], one));
+  });
+}
+
+async function measureJobs(
+  jobs: TangoJobs,
+  count: number,
+  one: Case,
+  report: Report,
+): Promise<void> {
+  await load((key, value) => jobs.add(value, { key, delayMs: TTL_MS }), one, report);
+  const stop = new AbortController();
+  let done = 0;
+  const work = () => jobs.work(() => ++done >= count && stop.abort(), { signal: stop.signal });
+  const rounds = [(count * 1000) / (await whenDue(() => withPauses('work', one, report, work)))];
+  report.add(rateResult('work', 'ops/s', { ...spreadOf(rounds), rounds }, one));
+}
+
+async function load(
+  add: (key: string, value: number) => Promise<unknown>,
+  one: Case,
+  report: Report,
+): Promise<void> {
+  const before = heapBytes();
+  await withPauses('load', one, report, async () => {
+    for (let from = 0; from < one.entries; from += AT_ONCE) {
+      const length = Math.min(AT_ONCE, one.entries - from);
+      await Promise.all(Array.from({ length }, (_, i) => add(`entry-${from + i}`, i)));
+      await setImmediate();
+    }
+  });
+  report.add({ name: 'memory', unit: 'bytes', value: heapBytes() - before, parameters: one });
+}
+
+async function whenDue<T>(work: () => Promise<T>): Promise<T> {
+  const { now } = Date;
+  Date.now = () => now() + TTL_MS;
+  try {
+    return await work();
   } finally {
     Date.now = now;
+  }
+}
+
+/**
+ * Resolves to the milliseconds that `work` takes. Reports the longest time between two calls of a timer of
+ * 1 ms, how much of that V8's collector took, and the longest such time with the collector's part left out.
+ */
+async function withPauses(
+  name: string,
+  one: Case,
+  report: Report,
+  work: () => Promise<void>,
+): Promise<number> {
+  const collections: PerformanceEntry[] = [];
+  const observer = new PerformanceObserver((list) => collections.push(...list.getEntries()));
+  observer.observe({ entryTypes: ['gc'] });
+  const turns = [performance.now()];
+  const timer = setInterval(() => turns.push(performance.now()), 1);
+  try {
+    await work();
+    const workMs = performance.now() - turns[0];
+    // Pauses and collections are told in later turns.
+    await setTimeout(LOOK_MS);
+    const pauses = turns.slice(1).map((end, i) => {
+      const within = collections.filter(
+        ({ startTime }) => startTime >= turns[i] && startTime < end,
+      );
+      return { ms: end - turns[i], gcMs: within.reduce((sum, { duration }) => sum + duration, 0) };
+    });
+    const longest = pauses.reduce((most, pause) => (pause.ms > most.ms ? pause : most));
+    const ownMs = pauses.reduce((most, { ms, gcMs }) => Math.max(most, ms - gcMs), 0);
+    report.add(latencySpread(`${name}, pause`, [longest.ms], one));
+    report.add(latencySpread(`${name}, collector in that pause`, [longest.gcMs], one));
+    report.add(latencySpread(`${name}, pause without collector`, [ownMs], one));
+    return workMs;
+  } finally {
+    clearInterval(timer);
+    observer.disconnect();
   }
 }
 

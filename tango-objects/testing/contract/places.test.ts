@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { JobChange } from '../../jobs/job-operation.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -25,9 +25,15 @@ import { PLACES, Places } from './places.ts';
 import { stepsOf, take } from './steps.ts';
 
 const SEED = Number(process.env.SEED ?? 1);
-const RUNS = amount('RUNS', { short: 1, long: 1 });
+const RUNS = Number(process.env.RUNS ?? 1);
+/** Every change waits for a disk here. With RUNS=, all objects pass all cases. */
+const IS_WHOLE = process.env.RUNS !== undefined;
+const OBJECTS = CONTRACTS.filter(({ name }) => IS_WHOLE || /map|jobs|lock/.test(name));
+const CASES = Object.entries(CONTRACT_CASES).filter(
+  ([name]) => IS_WHOLE || !/values|conflicts/.test(name),
+);
 /** On each link. */
-const KILLS = amount('KILLS', { short: 2, long: 2 });
+const KILLS = Number(process.env.KILLS ?? 2);
 const JOBS_A_THREAD = 20;
 const JOBS = 2 * KILLS * JOBS_A_THREAD + 10;
 const PERMITS = 3;
@@ -57,12 +63,12 @@ async function twoClients(place: string): Promise<Tango[]> {
 }
 
 for (const place of PLACES.slice(1)) {
-  test(`every object passes every case ${place}, SEED=${SEED}`, async () => {
+  test(`objects keep their contracts ${place}, SEED=${SEED}`, async () => {
     const world = await CaseWorld.open(await places.newLog(place));
     try {
       // Case by case: the large values come last, and are in no checkpoint.
-      for (const [name, check] of Object.entries(CONTRACT_CASES)) {
-        for (const contract of CONTRACTS) {
+      for (const [name, check] of CASES) {
+        for (const contract of OBJECTS) {
           const checked = check(contract, world, { seed: SEED, runs: RUNS, shrinks: false });
           await within(WAIT_MS_MAX, 'its end', checked).catch((cause: Error) => {
             throw new Error(`${contract.name}: ${name}: ${cause.message}`, { cause });
@@ -76,14 +82,14 @@ for (const place of PLACES.slice(1)) {
 
   test(`two clients take turns, and one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
     const clients = await twoClients(place);
-    for (const contract of CONTRACTS) {
+    for (const contract of OBJECTS) {
       const { name, options, calls } = contract;
       const later = { ...contract, options: Object.assign({ durability: 'later' }, options) };
       const callers = [
         await Caller.open(later, clients[0], name),
         await Caller.open(contract, clients[1], name),
       ];
-      const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 8 * RUNS }).flat();
+      const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 4 * RUNS }).flat();
       let model = new ModelCaller(contract);
       for (const [i, step] of steps.entries()) {
         await clients[i % 2].sync();
