@@ -107,7 +107,13 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     'open, pause',
     'size of the checkpoint',
   ],
-  expiry: ['load, pause', 'memory', 'first read of a backlog', 'sweep', 'sweep, pause'],
+  expiry: ['load', 'sweep', 'work']
+    .flatMap((phase) =>
+      ['pause', 'collector in that pause', 'pause without collector'].map(
+        (one) => `${phase}, ${one}`,
+      ),
+    )
+    .concat('memory', 'first read of a backlog', 'sweep', 'work'),
   namespace: [
     'create',
     'set',

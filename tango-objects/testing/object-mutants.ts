@@ -400,6 +400,12 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [JOB_TABLE, 'waits for its end'],
   },
   {
+    what: 'jobs that were added on trial use up numbers',
+    file: JOB_TABLE,
+    edits: [['= below;\n            this.#added = added;', '= below;']],
+    seenBy: [JOB_TABLE, 'trials leave no trace'],
+  },
+  {
     what: 'a dead thread keeps its jobs',
     file: JOBS,
     edits: [['return this.#table.workers();', 'return [];']],

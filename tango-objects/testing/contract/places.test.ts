@@ -101,6 +101,20 @@ for (const place of PLACES.slice(1)) {
 }
 
 for (const place of PLACES) {
+  test(`a feed tells the time at which a cleared range was counted, ${place}`, async () => {
+    const [tango, other] = await twoClients(place);
+    const map = await tango.sortedMap<number, number>('map');
+    const before = Date.now();
+    await tango.transact(() => {
+      for (const key of [1, 2, 3, 4]) void map.importEntry(key, 0, key === 1 ? before : 2 * before);
+      map.clearSync({ offset: 1, limit: 1 });
+    });
+    const told = (await feedOf(other, 'map', 0))[4] as { now: number };
+    assert.equal(told, { clearRange: { offset: 1, limit: 1 }, now: told.now });
+    assert.ok(told.now >= before && told.now <= Date.now());
+    assert.equal([...(await other.sortedMap('map')).keys()], [2, 4]);
+  });
+
   test(`jobs and permits of killed threads pass to others, ${place}, SEED=${SEED}`, async () => {
     const clients = await twoClients(place);
     const [tango, other] = clients;
