@@ -1,0 +1,44 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type Operation, Window } from './procedure-runs.ts';
+
+const windows = suite('window of operations');
+
+function entered(window: Window, size: number, begin: (self: Operation) => void): Operation {
+  const operation: Operation = {
+    size,
+    inWindow: false,
+    begin: () => begin(operation),
+    failed: () => window.leave(operation),
+  };
+  window.enter(operation);
+  return operation;
+}
+
+windows('begins operations in order, as far as they fit, and none that has failed', () => {
+  const window = new Window(4);
+  const begun: number[] = [];
+  const enter = (size: number) => entered(window, size, () => begun.push(size));
+  const [first] = [3, 2, 1, 4].map(enter);
+  assert.equal(begun, [3]);
+  window.leave(first);
+  assert.equal(begun, [3, 2, 1]);
+  window.fail(new Error('closed'));
+  enter(2);
+  assert.equal(begun, [3, 2, 1], 'one that never began leaves no room');
+});
+
+windows('needs no stack for a long line of operations that end as they begin', () => {
+  const window = new Window(1);
+  const first = entered(window, 1, () => {});
+  let ended = 0;
+  const end = (self: Operation): void => {
+    ended++;
+    window.leave(self);
+  };
+  for (let i = 0; i < 50_000; i++) entered(window, 1, end);
+  window.leave(first);
+  assert.is(ended, 50_000);
+});
+
+windows.run();
