@@ -113,11 +113,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return this.#created;
   }
 
-  /** @internal Makes empty ledgers that this thread writes: in the next checkpoint, but in no entry. */
-  importLedgers(created: number, ledgers: readonly number[]): void {
-    this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
-  }
-
   /** The number of the last entry; -1: there is none. */
   last(ledger: number): number {
     return this.#known(ledger).entries.length - 1;

@@ -42,6 +42,8 @@ export interface ViewLines<O> {
   count?(object: O): number;
   lines(object: O): LineSource;
   fill(object: O, tango: Tango): NewObject;
+  /** The class whose views are filled, if it is another one. */
+  readonly filled?: ObjectType<O>;
 }
 
 /** The lines of a class that is known here. */
@@ -61,7 +63,7 @@ export function linesOf<O>(how: ViewLines<O>): ClassLines {
       return { count: (how.count ?? elementsOf)(object), bytes };
     },
     async begin(tango, name) {
-      return how.fill(await tango.object(how.type, name, how.options), tango);
+      return how.fill(await tango.object(how.filled ?? how.type, name, how.options), tango);
     },
   };
 }

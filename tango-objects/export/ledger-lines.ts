@@ -13,7 +13,20 @@ import {
   type NewObject,
 } from './class-lines.ts';
 
-export const ledgerLines = linesOf({ type: TangoLedgers, lines, fill });
+/** Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one. */
+class NewLedgers extends TangoLedgers {
+  /** Makes empty ledgers that this thread writes: part of the next checkpoint, and in no entry of the log. */
+  begin(created: number, ledgers: readonly number[]): void {
+    this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
+  }
+}
+
+export const ledgerLines = linesOf<TangoLedgers>({
+  type: TangoLedgers,
+  filled: NewLedgers,
+  lines,
+  fill: (ledgers) => filling(ledgers as NewLedgers),
+});
 
 async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   const ledgers = all.list();
@@ -24,7 +37,7 @@ async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   }
 }
 
-function fill(all: TangoLedgers): NewObject {
+function filling(all: NewLedgers): NewObject {
   let isBegun = false;
   return {
     take(fields) {
@@ -46,7 +59,7 @@ function fill(all: TangoLedgers): NewObject {
   };
 }
 
-function begin(all: TangoLedgers, fields: Fields): void {
+function begin(all: NewLedgers, fields: Fields): void {
   checkFields(fields, ['created', 'ledgers']);
   const created = countOf(fields, 'created');
   const ledgers = fields.ledgers as readonly number[];
@@ -56,6 +69,5 @@ function begin(all: TangoLedgers, fields: Fields): void {
   if (!isOrdered || (ledgers.at(-1) ?? -1) >= created) {
     throw new LineError('"ledgers" must be numbers below "created", in ascending order');
   }
-  // Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one.
-  all.importLedgers(created, ledgers);
+  all.begin(created, ledgers);
 }

@@ -1,7 +1,6 @@
 /** Lines of namespaces: a node each, parents first. Ephemeral nodes ended with their sessions. */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import type { Tango } from '../../runtime/tango.ts';
 import { checkPath, childOf, parentOf, ROOT } from '../namespace/node-path.ts';
 import { newNode, PERSISTENT, type TreeNode } from '../namespace/node-tree.ts';
 import { TangoNamespace } from '../namespace/tango-namespace.ts';
@@ -14,15 +13,24 @@ import {
   type NewObject,
 } from './class-lines.ts';
 
+class NewNamespace extends TangoNamespace {
+  /** Part of the next checkpoint, and in no entry of the log: no change makes a node of any version. */
+  become(nodes: Iterable<TreeNode>): void {
+    this.restore([[], [...nodes]]);
+  }
+}
+
 export const namespaceLines = linesOf<TangoNamespace>({
   type: TangoNamespace,
+  filled: NewNamespace,
   count: (namespace) => {
     let count = 0;
     for (const _line of lines(namespace)) count++;
     return count;
   },
   lines,
-  fill,
+  fill: (namespace, tango) =>
+    filling(namespace as NewNamespace, () => Math.max(0, tango.log.tailSync() - 1)),
 });
 
 function* lines(namespace: TangoNamespace): Iterable<Fields> {
@@ -44,7 +52,7 @@ function* lines(namespace: TangoNamespace): Iterable<Fields> {
   }
 }
 
-function fill(namespace: TangoNamespace, { log }: Tango): NewObject {
+function filling(namespace: NewNamespace, position: () => number): NewObject {
   const nodes = new Map<string, TreeNode>();
   const children = new Map<string, number>();
   return {
@@ -57,11 +65,11 @@ function fill(namespace: TangoNamespace, { log }: Tango): NewObject {
         if (parent !== ROOT && !nodes.has(parent)) throw new LineError('its parent comes first');
         children.set(parent, (children.get(parent) ?? 0) + 1);
       }
-      // Otherwise a state that cannot be encoded would go unnoticed.
+      // Nothing would tell of a state that cannot be encoded.
       encodeValue(fields.data, 'the data', Role.OPERATION);
       const ctime = countOf(fields, 'ctime', 0);
       nodes.set(path, {
-        ...newNode(path, fields.data, PERSISTENT, Math.max(0, log.tailSync() - 1), ctime),
+        ...newNode(path, fields.data, PERSISTENT, position(), ctime),
         mtime: countOf(fields, 'mtime', ctime),
         version: countOf(fields, 'version', 0),
         creates: countOf(fields, 'created', 0),
@@ -75,7 +83,7 @@ function fill(namespace: TangoNamespace, { log }: Tango): NewObject {
         const creates = Math.max(node.creates, children.get(node.path) ?? 0);
         return { ...node, creates };
       });
-      namespace.importNodes(all);
+      namespace.become(all);
     },
   };
 }

@@ -228,11 +228,6 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return once.catch((error) => inTurns(Promise.reject(error)));
   }
 
-  /** @internal In the next checkpoint, but in no entry: no change could create a node of any version. */
-  importNodes(nodes: readonly TreeNode[]): void {
-    this.restore([[], nodes]);
-  }
-
   /** @internal How many nodes there are, with the root. */
   get nodeCount(): number {
     this.ready();
