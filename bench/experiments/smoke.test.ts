@@ -18,6 +18,16 @@ const smoke = suite('experiments');
 /** Longer than any of them takes beside a busy neighbour. */
 const EXPERIMENT_MS_MAX = 180_000;
 
+const SWEPT = new Set([
+  'payloadBytes',
+  'windows',
+  'clients',
+  'threads',
+  'writers',
+  'keys',
+  'underWay',
+]);
+
 /** What each experiment tells, by result name. */
 const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'one-to-one-mailbox-throughput': ['mailbox', 'postMessage'],
@@ -210,8 +220,17 @@ smoke.run();
 async function runQuickly(experiment: Experiment): Promise<ExperimentRun> {
   // Linux starts no process for one whose mapped memory exceeds the machine's: closed logs count until then.
   collectGarbage();
-  const run = runExperiment(experiment, { quick: true });
+  const run = runExperiment(narrowed(experiment), { quick: true });
   return within(EXPERIMENT_MS_MAX, `the experiment ${experiment.name}`, run);
+}
+
+/** With the last value of each sweep: a further point opens a log to run the same code, unless it is 0. */
+function narrowed(experiment: Experiment): Experiment {
+  const parameters = Object.entries(experiment.parameters).map(([name, { quick, full }]) => {
+    const isSweep = SWEPT.has(name) && Array.isArray(quick) && !quick.includes(0);
+    return [name, { quick: isSweep ? quick.slice(-1) : quick, full }];
+  });
+  return { ...experiment, parameters: Object.fromEntries(parameters) };
 }
 
 /** No thresholds: a loaded machine is no failure. */

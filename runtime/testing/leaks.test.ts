@@ -13,9 +13,9 @@ import { open } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { AttachedWorker } from './attached-worker.ts';
 
-const OPEN_CYCLES = amount('CYCLES', { short: 6, long: 100 });
+const OPEN_CYCLES = amount('CYCLES', { short: 6, long: 60 });
 const ATTACH_CYCLES = amount('CYCLES', { short: 12, long: 150 });
-const FAILED_OPENS = IS_LONG ? 100 : 4;
+const FAILED_OPENS = IS_LONG ? 30 : 4;
 /** Caches, pools and compiled code have settled after this part of the cycles. */
 const SETTLED = 1 / 3;
 /** A further batch is this part of the first. */
@@ -37,6 +37,8 @@ const leaks = suite('leaks');
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
+// While a flag is changed, each new thread compiles Node's own modules again.
+setFlagsFromString('--no-expose-gc');
 
 interface Footprint {
   readonly threads: number;

@@ -12,4 +12,6 @@ export function heapBytes(): number {
 export function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
+  // While a flag is changed, each new thread compiles Node's own modules again.
+  setFlagsFromString('--no-expose-gc');
 }

@@ -155,6 +155,7 @@ suiteOf('the jobs of a killed thread are for the next one', async () => {
   await jobs.add('x', { key: 'k', backoffMs: 1 });
   const worker = await start(tango, 'hold');
   assert.equal(jobs.stats(), { waiting: 0, running: 1, failed: 0, lateMs: 0 });
+  assert.is([...jobs.endedSessions()].length, 1, 'this thread watches for its death');
   await worker.terminate();
   let attempt = 0;
   const done = async (job: Job<string>): Promise<void> => void (attempt = job.attempt);

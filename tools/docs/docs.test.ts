@@ -8,8 +8,8 @@ import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
 const { PAGE, SUITES } = process.env;
-/** Each program of an adapter starts threads with a framework: too much for `npm test`. */
-const WITH_ADAPTERS = IS_LONG || SUITES === '1' || PAGE !== undefined;
+/** Each program starts a process and threads: `npm test` compiles the typed ones, and runs the README's first. */
+const ALL_PAGES = IS_LONG || SUITES === '1' || PAGE !== undefined;
 
 const docs = suite('docs');
 
@@ -18,12 +18,13 @@ docs('install the repository that package.json names', () => {
 });
 
 const names = readdirSync(join(ROOT, 'docs'))
-  .filter((name) => name.endsWith('.md') && (WITH_ADAPTERS || !name.startsWith('adapters')))
+  .filter((name) => name.endsWith('.md') && (ALL_PAGES || !name.startsWith('adapters')))
   .map((name) => `docs/${name}`);
 testPages(
   docs,
   ['README.md', ...names].filter((path) => path.includes(PAGE ?? '')),
-  (programs) => (PAGE === undefined ? someOf(programs, 1) : programs),
+  (programs, path) =>
+    PAGE === undefined ? someOf(programs, ALL_PAGES || path === 'README.md' ? 1 : 0) : programs,
 );
 
 docs.run();

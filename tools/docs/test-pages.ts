@@ -32,7 +32,7 @@ const require = createRequire(import.meta.url);
 export function testPages(
   tests: Test,
   paths: readonly string[],
-  few: (programs: readonly Program[]) => readonly Program[] = (all) => all,
+  few: (programs: readonly Program[], path: string) => readonly Program[] = (all) => all,
   addFiles: (folder: string) => void = () => {},
 ): void {
   const pages = paths.map((path) => ({
@@ -66,7 +66,7 @@ export function testPages(
   const isTyped = pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts')));
   if (isTyped) tests('have TypeScript that compiles', () => compile(files));
   for (const { path, folder, programs } of pages) {
-    for (const program of few(runnable(programs))) {
+    for (const program of few(runnable(programs), path)) {
       tests(`${path}:${program.line}`, async () => {
         if (needsEtcd(program) && etcd === undefined) return;
         await run(join(files, folder), mkdtempSync(join(scratch, 'run-')), program);

@@ -11,7 +11,7 @@ const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures'
  * in the long run, then folders whose tests start processes, then what is larger than a module.
  */
 const LONGEST_FIRST = [
-  /(?:exploration|stress|simulation|process-kills|etcd-faults|leaks|mutants|anomalies)\b/,
+  /(?:exploration|stress|simulation|process-kills|etcd-faults|mutants|anomalies|testing\/jobs)\b/,
   /\/(?:docs|package|released|bench|cli|cluster|pool)\//,
   /\/testing\//,
   /./,

@@ -8,6 +8,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { isRepeat, isSlow } from './choose-files.ts';
 import { findTestFiles } from './find-test-files.ts';
 import { judge } from './verdict.ts';
 
@@ -137,6 +138,13 @@ runTests('exits with code 1 when no test file was found', async () => {
   assert.match(output, /no test file found/);
   assert.match(output, /\n0 passed, 0 failed\n$/);
   assert.is(code, 1);
+});
+
+runTests('takes no file for a repeat that is slow, or whose imports have amounts', () => {
+  const filesOf = (name: string) => findTestFiles(`${here}/../..`, `${name}.test`);
+  assert.equal(filesOf('value-key').map(isRepeat), [true]);
+  assert.equal(filesOf('contracts').map(isRepeat), [false]);
+  assert.equal(filesOf('').filter(isSlow).filter(isRepeat), []);
 });
 
 runTests('does not enter the fixtures from above', () => {

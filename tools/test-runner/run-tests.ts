@@ -2,8 +2,10 @@
  * Runs every compiled test file, and says at the end how many tests passed.
  *
  *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
- *       [--files-per-process N] [DIR]
+ *       [--files-per-process N] [--all] [--skip-repeats] [DIR]
  *
+ * `--all`: the slow files too, as with a filter or in the long run.
+ * `--skip-repeats`: for a long run after a short one; leaves out the files that are the same in both.
  * `--concurrency`: how many files run at once; twice as many as there are cores unless told otherwise.
  * `--deadline-s`: a file is red that gets no further for so long. The last line is `N passed, N failed`; the
  * exit code is 1 when anything failed or nothing was found. What counts as a failure is in verdict.ts.
@@ -13,6 +15,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
+import { isRepeat, isSlow } from './choose-files.ts';
 import { findTestFiles, groupFiles } from './find-test-files.ts';
 import { printFile, printSum } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
@@ -29,12 +32,22 @@ interface Options {
   readonly concurrency: number;
   readonly deadlineS: number;
   readonly filesPerProcess: number;
+  readonly hasSlow: boolean;
+  readonly hasRepeats: boolean;
 }
 
 const dist = fileURLToPath(new URL('../..', import.meta.url));
 const options = parseOptions(process.argv.slice(2));
 placeStandIn(dist);
-const files = findTestFiles(options.folder, options.filter);
+const found = findTestFiles(options.folder, options.filter);
+const files = found.filter((file) =>
+  isSlow(file) ? options.hasSlow : options.hasRepeats || !isRepeat(file),
+);
+if (files.length < found.length) {
+  console.log(
+    `${found.length - files.length} files are left to the ${IS_LONG ? 'short' : 'long'} run`,
+  );
+}
 if (files.length === 0) console.log(`no test file found in ${options.folder}`);
 const isGreen = printSum(await runAll(files, options));
 process.exitCode = isGreen ? 0 : 1;
@@ -48,6 +61,8 @@ function parseOptions(args: string[]): Options {
       concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
       'deadline-s': { type: 'string', default: '120' },
       'files-per-process': { type: 'string', default: `${FILES_PER_PROCESS}` },
+      all: { type: 'boolean', default: false },
+      'skip-repeats': { type: 'boolean', default: false },
     },
   });
   return {
@@ -56,6 +71,8 @@ function parseOptions(args: string[]): Options {
     concurrency: positive('concurrency', values.concurrency),
     deadlineS: positive('deadline-s', values['deadline-s']),
     filesPerProcess: positive('files-per-process', values['files-per-process']),
+    hasSlow: IS_LONG || values.all || values.filter !== '',
+    hasRepeats: !values['skip-repeats'],
   };
 }
 

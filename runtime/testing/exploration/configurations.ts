@@ -67,7 +67,7 @@ export const CONFIGURATIONS: readonly Configuration[] = [
     name: '2A 1F 1G',
     replicas: 2,
     spares: 1,
-    processes: [appender('a'), appender('b'), filler('f', [0, 1]), replacer('g', 0)],
+    processes: [appender('a'), appender('b'), filler('f', [0]), replacer('g', 0)],
   },
   {
     name: '2A 1F 1G, 1 kill, sequencer crash',
@@ -75,7 +75,7 @@ export const CONFIGURATIONS: readonly Configuration[] = [
     kills: 1,
     sequencerCrashes: 1,
     mayStall: true,
-    processes: [appender('a'), appender('b'), filler('f', [0, 1]), repairer('g')],
+    processes: [appender('a'), appender('b'), filler('f', [0]), repairer('g')],
   },
   {
     name: '2A 1G that lives, 1 kill, sequencer crash: no process waits for ever',
@@ -212,6 +212,20 @@ export const CONFIGURATIONS: readonly Configuration[] = [
 ];
 
 export const LONG_CONFIGURATIONS: readonly Configuration[] = [
+  {
+    name: '2A 1F of two positions 1G',
+    replicas: 2,
+    spares: 1,
+    processes: [appender('a'), appender('b'), filler('f', [0, 1]), replacer('g', 0)],
+  },
+  {
+    name: '2A 1F of two positions 1G, 1 kill, sequencer crash',
+    replicas: 2,
+    kills: 1,
+    sequencerCrashes: 1,
+    mayStall: true,
+    processes: [appender('a'), appender('b'), filler('f', [0, 1]), repairer('g')],
+  },
   {
     name: '2A 1G of the sequencer by mailbox, 1 kill',
     replicas: 2,

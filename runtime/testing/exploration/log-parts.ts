@@ -77,7 +77,9 @@ export class LogParts {
   load(contents: Contents): void {
     for (let part = 0; part < contents.length; part++) {
       if (this.#held[part] === contents[part]) continue;
-      this.#contents[part][contents[part]].copy(this.#views[part]);
+      const [content, view] = [this.#contents[part][contents[part]], this.#views[part]];
+      // Most steps only read a part, and comparing is much faster than copying into shared memory.
+      if (!content.equals(view)) content.copy(view);
       this.#held[part] = contents[part];
     }
   }

@@ -54,6 +54,8 @@ const INDEX = ['tango-objects/tango', 'actors/tango-error']
   .join('\n');
 /** A mutant may loop for ever. */
 const TIMEOUT_MS = 100_000;
+/** uvu prints this as soon as a case has failed, and the reason after the last case. */
+const FAILED_CASE = /✘/;
 
 class MutantCopy {
   /** As they are compiled: the modules that are edited now, by their path. */
@@ -107,17 +109,18 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
   }, original);
 }
 
-/** Runs a test of the copy in `folder`. `status` is null if it went on for too long. */
-async function runTest(folder: string, [test, words, own]: SeenBy) {
+/** Runs a test of the copy in `folder`, or until it fails with `enough`. `status` is null if it was killed. */
+async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegExp) {
   const CASE = typeof words === 'string' ? words : undefined;
-  // Some cases are in the long run alone.
-  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, ...own };
+  // Some cases are in the long run alone. What a killed test leaves goes with the copy.
+  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, TMPDIR: folder, ...own };
   const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
   const patience = new Patience(TIMEOUT_MS, () => child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
       output += text;
+      if (enough?.test(output) && FAILED_CASE.test(output)) child.kill('SIGKILL');
     });
   }
   const status = await new Promise<number | null>((resolve, reject) => {
@@ -160,10 +163,11 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
     const { what, seenBy, andBy, isHarmless = false } = mutant;
     for (const by of andBy === undefined ? [seenBy] : [seenBy, andBy]) {
       mutants(`${by[0]} ${isHarmless ? 'accepts' : 'sees'} that ${what}`, async () => {
-        const { status, output } = await runTest(edit(mutant), by);
+        const expected = by[1] instanceof RegExp ? by[1] : FAILED_CASE;
+        const enough = VERBOSE || isHarmless ? undefined : expected;
+        const { status, output } = await runTest(edit(mutant), by, enough);
         if (VERBOSE) console.log(`${what}\n${output}`);
-        const expected = by[1] instanceof RegExp ? by[1] : /FAIL/;
-        const isSeen = status !== null && status !== 0 && expected.test(output);
+        const isSeen = FAILED_CASE.test(output) && expected.test(output);
         if (isHarmless ? status === 0 : isSeen) return;
         throw new Error(`${isHarmless ? 'success' : expected} was expected: ${output}`);
       });

@@ -16,8 +16,6 @@ const INITIAL = { x: 10, y: 20 };
 const OPERATOR = 0;
 const OBSERVERS = 3;
 
-const LAYOUTS: readonly Layout[] = ['one object', 'two objects', 'partial hosts'];
-
 export interface Explored {
   readonly executions: number;
   /** How often each end was reached, by its word. */
@@ -76,10 +74,9 @@ class Stage {
     const hosts: Host[] = [];
     for (const [i, spec] of transactions.entries()) hosts.push(await this.#hostOf(spec, i));
     const early = await this.#observers(transactions.length + 1);
-    const operator = this.#log.client(OPERATOR);
     const execution = new Execution(mode, hosts, transactions, choices, {
       settle,
-      replaceSequencer: () => this.#log.replaceSequencer(operator),
+      replaceSequencer: () => this.#log.replaceSequencer(this.#log.client(OPERATOR)),
     });
     try {
       await execution.run();
@@ -153,12 +150,17 @@ export async function exploreAll(scenario: Scenario, settle: () => Promise<void>
   return executions;
 }
 
-/** Without fault in all layouts, with faults where hosts are partial. */
-export function modesOf(without: Grain, faulty: Grain): Mode[] {
+/**
+ * Every layout in large steps. Small steps and faults multiply the executions: they are tried where hosts are
+ * partial, so that clients have to decide the most.
+ */
+export function modesOf(small: Grain, large: Grain): Mode[] {
   return [
-    ...LAYOUTS.map((layout): Mode => ({ layout, fault: 'none', grain: without })),
-    { layout: 'partial hosts', fault: 'kill', grain: faulty },
-    { layout: 'partial hosts', fault: 'failover', grain: faulty },
+    { layout: 'one object', fault: 'none', grain: large },
+    { layout: 'two objects', fault: 'none', grain: large },
+    { layout: 'partial hosts', fault: 'none', grain: small },
+    { layout: 'partial hosts', fault: 'kill', grain: large },
+    { layout: 'partial hosts', fault: 'failover', grain: large },
   ];
 }
 
@@ -170,7 +172,5 @@ function briefMode({ transactions, about = 'none' }: Scenario): Mode {
 
 function usualModes({ transactions, isFine = false }: Scenario): Mode[] {
   if (transactions.length > 2) return modesOf('brief', 'whole');
-  const modes = modesOf('parts', 'coarse');
-  if (isFine) modes.push({ layout: 'partial hosts', fault: 'none', grain: 'fine' });
-  return modes;
+  return modesOf(isFine ? 'fine' : 'parts', 'coarse');
 }
