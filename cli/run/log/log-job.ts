@@ -5,6 +5,7 @@
 import { extname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { Tango } from '../../../index.ts';
+import { checkStream } from '../../../runtime/testing/simulation/log-scan.ts';
 import { count, grouped } from '../../text/counted-words.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';
@@ -22,7 +23,7 @@ import {
   type LogWorkload,
   streamsOfRun,
 } from './log-load.ts';
-import { checkPlayed, checkReplicas, checkStream, ExpectedEntries, scanLog } from './verify.ts';
+import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 
 type LogRunOptions = RunOptions & LogWorkload;
 

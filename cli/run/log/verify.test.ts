@@ -2,20 +2,17 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { openLight } from '../../../runtime/testing/in-thread-log.ts';
+import {
+  checkStream,
+  type Difference,
+  VerificationError,
+} from '../../../runtime/testing/simulation/log-scan.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { Tango as TangoOfObjects } from '../../../tango-objects/tango.ts';
 import { untilWhole } from '../whole-log.ts';
 import { digestOf, type LogWorkload, Payloads, streamsOf } from './log-load.ts';
-import {
-  checkPlayed,
-  checkReplicas,
-  checkStream,
-  type Difference,
-  ExpectedEntries,
-  scanLog,
-  VerificationError,
-} from './verify.ts';
+import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 
 const ENTRIES = 200;
 const WORKLOAD: LogWorkload = { threads: 1, entryBytes: 64, window: 1, sharedStreams: 3 };

@@ -1,21 +1,25 @@
 /**
- * What must be true of a part of the log to which no thread appends any more. Every check throws a
- * VerificationError at the first difference:
+ * What a run's threads were told must be in a part of the log to which no thread appends any more. The audit of
+ * the log itself is in log-scan.ts. Every check throws a VerificationError at the first difference:
  *
  *   ExpectedEntries   the acknowledged appends, one position each
  *   scanLog           a full scan yields exactly those, and says what each stream consists of
  *   checkReplicas     every replica of every position holds the same bytes, and is decided
- *   checkStream       a stream played by its backpointers is what the full scan found
- *   checkPlayed       and so is what a thread has played while others were writing
+ *   checkPlayed       what a thread has played while others were writing is what the full scan found
  */
 import { setImmediate } from 'node:timers/promises';
-import type { UnitId } from '../../../actors/actor-ids.ts';
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import type { DataEntry, Projection, SharedLog } from '../../../index.ts';
+import {
+  checkDecided,
+  locate,
+  TURN_ENTRIES,
+  VerificationError,
+  type Wanted,
+} from '../../../runtime/testing/simulation/log-scan.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import type { UnitMemory } from '../../../shared-memory/unit-memory.ts';
 import {
   type Appended,
   digestOf,
@@ -27,31 +31,9 @@ import {
   streamsOf,
 } from './log-load.ts';
 
-/** How many entries a check goes through before it gives the event loop a turn. */
-const TURN_ENTRIES = 4096;
-
-interface Place {
-  readonly position?: number;
-  readonly unit?: number;
-  readonly stream?: number;
-}
-
-/** What differs, and where. */
-export interface Difference extends Place {
-  readonly expected: string;
-  readonly found: string;
-}
-
-export class VerificationError extends Error {
-  override readonly name = 'VerificationError';
-  readonly difference: Difference;
-
-  constructor(place: Place, expected: string, found: string) {
-    const where = Object.entries(place).map(([name, value]) => `${name}=${value}`);
-    super(`${where.join(', ')}: expected ${expected}, found ${found}`);
-    this.difference = { ...place, expected, found };
-  }
-}
+const WRITTEN = [SlotOutcome.WRITTEN];
+const OWN: Wanted = { outcomes: WRITTEN, words: "the log's own entry, as at the head" };
+const JUNK: Wanted = { outcomes: [SlotOutcome.JUNK], words: 'junk, as no append was acknowledged' };
 
 /** An entry as its writer knows it. */
 export interface Identity {
@@ -194,110 +176,28 @@ export async function checkReplicas(
   expected: ExpectedEntries,
 ): Promise<number> {
   const map = new ProjectionMap(projection);
-  const replicas = new Map<UnitId, Replica>();
-  for (const unit of map.units()) replicas.set(unit, new Replica(unit, memory.unit(unit)));
   let own = 0;
   for (let position = expected.from; position < expected.to; position++) {
     if (position % TURN_ENTRIES === 0) await setImmediate();
-    const chain = map.chainOf(position).map((unit) => replicas.get(unit)!);
+    const chain = map.chainOf(position);
     if (chain.length !== memory.sizes.replicas) {
       const found = `${chain.length} in its chain`;
       throw new VerificationError({ position }, `${memory.sizes.replicas} replicas`, found);
     }
     const [head] = chain;
-    const address = map.addressOf(position);
     const identity = expected.at(position);
-    if (identity === undefined && !head.isOwn(position, address)) {
-      for (const replica of chain) replica.checkJunk(position, address);
-      continue;
+    let wanted = JUNK;
+    if (identity !== undefined) wanted = { outcomes: WRITTEN, words: describe(identity) };
+    else if (
+      locate(memory, head, map.addressOf(position), position) === SlotOutcome.WRITTEN &&
+      memory.unit(head).reader.kind === EntryKind.SYSTEM
+    ) {
+      wanted = OWN;
+      own++;
     }
-    const what =
-      identity === undefined ? "the log's own entry, as at the head" : describe(identity);
-    for (const replica of chain) replica.locate(position, address, what);
-    if (identity === undefined) own++;
-    for (const replica of chain) if (replica !== head) replica.checkAlike(position, head);
+    checkDecided(memory, map, position, wanted);
   }
   return own;
-}
-
-/** The memory of one unit, and the entry that was last located in it. */
-class Replica {
-  readonly #unit: UnitId;
-  readonly #memory: UnitMemory;
-  readonly #bytes: Buffer;
-
-  constructor(unit: UnitId, memory: UnitMemory) {
-    this.#unit = unit;
-    this.#memory = memory;
-    this.#bytes = Buffer.from(memory.bytes.buffer);
-  }
-
-  locate(position: number, address: number, expected: string): void {
-    const outcome = this.#look(position, address, expected);
-    if (outcome !== SlotOutcome.WRITTEN) throw this.#differs(position, expected, nameOf(outcome));
-  }
-
-  /** Locates an entry of the log's own; false: there is something else. */
-  isOwn(position: number, address: number): boolean {
-    const outcome = this.#look(position, address, 'an entry of this position');
-    return outcome === SlotOutcome.WRITTEN && this.#memory.reader.kind === EntryKind.SYSTEM;
-  }
-
-  checkJunk(position: number, address: number): void {
-    const outcome = this.#memory.slots.look(address);
-    if (outcome === SlotOutcome.JUNK) return;
-    throw this.#differs(position, 'junk, as no append was acknowledged', nameOf(outcome));
-  }
-
-  /** Every byte must be as at the head: writer, epoch, backpointers and payload. */
-  checkAlike(position: number, head: Replica): void {
-    const here = this.#entry();
-    const there = head.#entry();
-    if (here.equals(there)) return;
-    const at = there.findIndex((byte, i) => byte !== here[i]);
-    const expected = `byte ${at} of the entry to be ${there[at]}, as at the head`;
-    throw this.#differs(position, expected, `${here[at]}`);
-  }
-
-  #look(position: number, address: number, expected: string): SlotOutcome {
-    try {
-      return this.#memory.reader.locate(address, position);
-    } catch {
-      throw this.#differs(position, expected, 'bytes that are no entry of this position');
-    }
-  }
-
-  #entry(): Buffer {
-    const { entryOffset, payloadOffset, payloadBytes } = this.#memory.reader;
-    return this.#bytes.subarray(entryOffset, payloadOffset + payloadBytes);
-  }
-
-  #differs(position: number, expected: string, found: string): VerificationError {
-    return new VerificationError({ position, unit: this.#unit }, expected, found);
-  }
-}
-
-/** Plays `stream` from `from` by its backpointers: that must give `positions`, in order, each once. */
-export async function checkStream(
-  log: SharedLog,
-  stream: number,
-  from: number,
-  positions: readonly number[],
-): Promise<void> {
-  const cursor = log.stream(stream, from);
-  await cursor.sync();
-  for (let i = 0; ; i++) {
-    const position = cursor.readnextSync()?.position;
-    if (position !== positions[i]) {
-      const count = positions.length;
-      const step = `position ${positions[i]} as entry ${i + 1} of ${count}`;
-      const expected = i < count ? step : `its end after ${count} entries`;
-      const found = `${position ?? 'its end'} when played by backpointers`;
-      throw new VerificationError({ stream }, expected, found);
-    }
-    if (position === undefined) return;
-    if (i % TURN_ENTRIES === 0) await setImmediate();
-  }
 }
 
 /** What was played live must be `positions`, in order, each once. */
@@ -315,15 +215,4 @@ export function checkPlayed(
 
 function describe({ thread, sequence }: Identity): string {
   return `append ${sequence} of thread ${thread}`;
-}
-
-const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
-  [SlotOutcome.UNWRITTEN]: 'an undecided position',
-  [SlotOutcome.WRITTEN]: 'an entry',
-  [SlotOutcome.JUNK]: 'junk',
-  [SlotOutcome.TRIMMED]: 'a trimmed position',
-};
-
-function nameOf(outcome: SlotOutcome): string {
-  return OUTCOMES[outcome] ?? `outcome ${outcome}`;
 }

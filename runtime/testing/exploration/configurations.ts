@@ -2,8 +2,12 @@
  * What is explored. Everything in CONFIGURATIONS is explored to the end whenever the tests run, and
  * LONG_CONFIGURATIONS with EXPLORE=long. A, F, R, G: appenders, fillers, readers, reconfigurers.
  */
+
+import { homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
 import type { LogMemory } from '../../../actors/log-memory.ts';
-import type { Configuration } from './explorer.ts';
+import { ExploredLog } from './explored-log.ts';
+import { SLOTS } from './log-view.ts';
+import type { ProcessSpec } from './process.ts';
 import {
   appender,
   filler,
@@ -15,6 +19,48 @@ import {
   restorer,
   sequencerReplacer,
 } from './processes.ts';
+
+export interface Configuration {
+  readonly name: string;
+  readonly replicas: number;
+  readonly spares?: number;
+  readonly processes: readonly ProcessSpec[];
+  /** How many processes may be killed between two steps. */
+  readonly kills?: number;
+  /** How many may be killed in the sequencer's critical section. */
+  readonly sequencerCrashes?: number;
+  /** Units whose thread may exit, one of them. */
+  readonly unitCrashes?: readonly number[];
+  /** Changes the log before anything begins. */
+  readonly prepare?: (memory: LogMemory) => void;
+  /** What each position has, if anything; undefined: the first process that comes decides. */
+  readonly placedAt?: (position: number) => string;
+  /** Whether some process may wait for ever: for one that was killed. */
+  readonly mayStall?: boolean;
+}
+
+/** A log of one chain: each unit and the sequencer at home on its own thread. No deadline ever passes. */
+export function logOf({ replicas, spares = 0, processes, prepare }: Configuration): ExploredLog {
+  const log = new ExploredLog({
+    storageUnits: replicas,
+    spareUnits: spares,
+    replicas,
+    actorThreads: replicas + spares + 1,
+    // The last one is the supervisor's.
+    attachMax: processes.length + 1,
+    slots: SLOTS,
+    chunks: processes.length + 4,
+    chunkBytes: 512,
+    epochsMax: 12,
+    streamsMax: 2,
+    times: { requestMs: 1e12, operationMs: 1e12, takeoverMs: 100, sessionTimeoutMs: 1000 },
+  });
+  const { homes, unitCount } = log.memory;
+  for (let unit = 0; unit < unitCount; unit++) homes.move(homeIndexOf(unitActor(unit)), unit);
+  homes.move(homeIndexOf(sequencerActor(0)), unitCount);
+  prepare?.(log.memory);
+  return log;
+}
 
 const mailbox = { link: 'mailbox' } as const;
 const impatient = { takeovers: 1 } as const;

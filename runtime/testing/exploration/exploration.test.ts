@@ -6,10 +6,16 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Random } from '../../../actors/testing/simulation/random.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
-import { CONFIGURATIONS, configurationOf, LONG_CONFIGURATIONS } from './configurations.ts';
-import { type Configuration, Explorer } from './explorer.ts';
-import { LogParts } from './log-parts.ts';
+import {
+  CONFIGURATIONS,
+  type Configuration,
+  configurationOf,
+  LONG_CONFIGURATIONS,
+  logOf,
+} from './configurations.ts';
+import { Explorer } from './explorer.ts';
 import { Process } from './process.ts';
 
 const { CONFIGURATION, TRACE, EXPLORE } = process.env;
@@ -59,30 +65,19 @@ if (TRACE !== undefined && CONFIGURATION !== undefined) {
 
 /** The same steps, all made by processes that live on, in one memory that is not put back. */
 function makeAnew(configuration: Configuration, walk: ReturnType<Explorer['walk']>): void {
-  const { replicas, spares = 0, processes } = configuration;
-  const parts = new LogParts({ replicas, spares, processes: processes.length });
-  const memory = parts.log;
-  configuration.prepare?.(memory);
-  const first = memory.threads.count - 1 - processes.length;
-  const runs = processes.map((spec, i) => new Process(spec, parts, first + i).begin());
+  const { processes } = configuration;
+  const log = logOf(configuration);
+  const first = log.memory.threads.count - 1 - processes.length;
+  const runs = processes.map((spec, i) => new Process(spec, log, first + i).begin());
   for (const [i, { process: number, isOver, bytes }] of walk.entries()) {
     runs[number].step(isOver);
-    for (const [part, held] of parts.bytes().entries()) {
+    for (const [part, held] of log.bytes().entries()) {
       assert.ok(held.equals(bytes[part]), `part ${part} is the same after ${i + 1} steps`);
     }
   }
 }
 
 const WALKS = IS_LONG ? 60 : 15;
-
-/** A small generator: the walks are the same every time. */
-function chooser(seed: number): (count: number) => number {
-  let state = seed;
-  return (count) => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return Math.floor((state / 2 ** 32) * count);
-  };
-}
 
 const WALKED = ['2A 1F 1G', '2G 1A 1F, different units', '1A 1R 1G, rebuild', '2A 1R'];
 
@@ -92,15 +87,12 @@ for (const name of CONFIGURATION === undefined ? WALKED : []) {
     assert.ok(configuration);
     const explorer = new Explorer(configuration);
     for (let seed = 1; seed <= WALKS; seed++) {
-      const walk = explorer.walk(chooser(seed));
-      assert.ok(walk.length > processes(configuration));
+      const random = new Random(seed);
+      const walk = explorer.walk((count) => random.below(count));
+      assert.ok(walk.length > configuration.processes.length);
       makeAnew(configuration, walk);
     }
   });
-}
-
-function processes(configuration: Configuration): number {
-  return configuration.processes.length;
 }
 
 exploration.run();

@@ -6,31 +6,12 @@
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import { retireChunksOf } from '../../../actors/log-memory.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
+import { type Configuration, logOf } from './configurations.ts';
+import type { ExploredLog, MemoryId } from './explored-log.ts';
 import { checkEnd, checkPlaces, checkResult, checkStep, checkView } from './invariants.ts';
-import { type Contents, LogParts, type MemoryId } from './log-parts.ts';
 import { type LogView, viewOf } from './log-view.ts';
-import type { ProcessSpec } from './process.ts';
 import { type NodeId, ProcessTree } from './process-tree.ts';
 import { StateTable } from './state-table.ts';
-
-export interface Configuration {
-  readonly name: string;
-  readonly replicas: number;
-  readonly spares?: number;
-  readonly processes: readonly ProcessSpec[];
-  /** How many processes may be killed between two steps. */
-  readonly kills?: number;
-  /** How many may be killed in the sequencer's critical section. */
-  readonly sequencerCrashes?: number;
-  /** Units whose thread may exit, one of them. */
-  readonly unitCrashes?: readonly number[];
-  /** Changes the log before anything begins. */
-  readonly prepare?: (memory: LogMemory) => void;
-  /** What each position has, if anything; undefined: the first process that comes decides. */
-  readonly placedAt?: (position: number) => string;
-  /** Whether some process may wait for ever: for one that was killed. */
-  readonly mayStall?: boolean;
-}
 
 export interface Exploration {
   readonly states: number;
@@ -39,10 +20,6 @@ export interface Exploration {
   readonly ends: number;
   /** Of these, the ones in which a process still waits. */
   readonly stalls: number;
-  readonly memories: number;
-  readonly nodes: number;
-  /** Steps made by production code, replays not counted. */
-  readonly steps: number;
   readonly violation: Violation | undefined;
 }
 
@@ -102,7 +79,7 @@ class Followers {
 
 export class Explorer {
   readonly #configuration: Configuration;
-  readonly #parts: LogParts;
+  readonly #log: ExploredLog;
   readonly #memory: LogMemory;
   readonly #tree: ProcessTree;
   readonly #states: StateTable;
@@ -120,25 +97,23 @@ export class Explorer {
   #stalls = 0;
 
   constructor(configuration: Configuration) {
-    const { replicas, spares = 0, processes } = configuration;
+    const { processes } = configuration;
     this.#configuration = configuration;
-    this.#parts = new LogParts({ replicas, spares, processes: processes.length });
-    this.#memory = this.#parts.log;
-    configuration.prepare?.(this.#memory);
+    this.#log = logOf(configuration);
+    this.#memory = this.#log.memory;
     const { threads } = this.#memory;
     const supervisor = threads.count - 1;
     this.#flight = new Flight(threads, supervisor);
-    this.#tree = new ProcessTree(processes, this.#parts, supervisor - processes.length);
+    this.#tree = new ProcessTree(processes, this.#log, supervisor - processes.length);
     this.#states = new StateTable(2 + processes.length);
     this.#row = new Int32Array(2 + processes.length);
   }
 
-  /** Goes every way, up to `statesMax` states. */
-  explore(statesMax = Number.POSITIVE_INFINITY): Exploration {
+  /** Goes every way. */
+  explore(): Exploration {
     let violation: Violation | undefined;
     this.#begin();
     for (let state = 0; state < this.#states.count && violation === undefined; state++) {
-      if (this.#states.count > statesMax) throw new Error(`more than ${statesMax} states`);
       violation = this.#follow(state);
     }
     return {
@@ -146,9 +121,6 @@ export class Explorer {
       transitions: this.#transitions,
       ends: this.#ends,
       stalls: this.#stalls,
-      memories: this.#parts.memories,
-      nodes: this.#tree.nodes,
-      steps: this.#tree.stepsMade,
       violation,
     };
   }
@@ -183,18 +155,17 @@ export class Explorer {
       const { way, row: after } = steps[choose(steps.length)];
       const process = Math.floor(way / WAYS);
       const isOver = way % WAYS === Way.OVER;
-      walk.push({ process, isOver, bytes: this.#parts.bytes(this.#parts.contents(after[0])) });
+      walk.push({ process, isOver, bytes: this.#log.bytes(this.#log.contents(after[0])) });
       row = after;
     }
   }
 
   #begin(): void {
     const { kills = 0, sequencerCrashes = 0, unitCrashes = [] } = this.#configuration;
-    const parts = this.#parts;
-    const contents = Array.from({ length: parts.homes + 1 }, (_, part) => parts.store(part));
+    const log = this.#log;
     const budget =
       kills * KILL + sequencerCrashes * SEQUENCER_CRASH + (unitCrashes.length > 0 ? UNIT_CRASH : 0);
-    const row = Int32Array.of(parts.memory(contents), ...this.#tree.roots, budget);
+    const row = Int32Array.of(log.idOf(log.snapshot()), ...this.#tree.roots, budget);
     this.#states.add(row, -1, -1);
   }
 
@@ -281,7 +252,7 @@ export class Explorer {
     const key = 2 * memory + Number(over);
     const known = ofNode.get(key);
     if (known !== undefined) return known;
-    const step = this.#tree.step(node, this.#parts.contents(memory), over);
+    const step = this.#tree.step(node, this.#log.contents(memory), over);
     const taken = {
       next: step.next,
       memory: this.#written(memory, step.writes),
@@ -297,9 +268,9 @@ export class Explorer {
 
   #written(memory: MemoryId, writes: readonly number[]): MemoryId {
     if (writes.length === 0) return memory;
-    const contents = [...this.#parts.contents(memory)];
+    const contents = [...this.#log.contents(memory)];
     for (let i = 0; i < writes.length; i += 2) contents[writes[i]] = writes[i + 1];
-    return this.#parts.memory(contents);
+    return this.#log.idOf(contents);
   }
 
   /** The memory after something that no process of the log has done. */
@@ -307,11 +278,9 @@ export class Explorer {
     const faults = (this.#faults[kind] ??= new Map());
     const known = faults.get(before);
     if (known !== undefined) return known;
-    const parts = this.#parts;
-    const contents: Contents = parts.contents(before);
-    parts.load(contents);
+    this.#log.load(this.#log.contents(before));
     act();
-    const memory = parts.memory(parts.storeAll(contents, parts.everything));
+    const memory = this.#log.idOf(this.#log.snapshot());
     faults.set(before, memory);
     return memory;
   }
@@ -320,14 +289,14 @@ export class Explorer {
   #exit(thread: number, incarnation = this.#memory.threads.incarnation(thread)): void {
     this.#memory.threads.markExited(thread, incarnation);
     retireChunksOf(this.#memory, this.#flight, incarnation);
-    this.#parts.setFlights(this.#memory.threads.count - 1, 0);
+    this.#log.setFlights(this.#memory.threads.count - 1, 0);
   }
 
   #view(memory: MemoryId): LogView {
     const known = this.#views[memory];
     if (known !== undefined) return known;
-    this.#parts.load(this.#parts.contents(memory));
-    const view = viewOf(this.#memory);
+    this.#log.load(this.#log.contents(memory));
+    const view = viewOf(this.#log);
     this.#views[memory] = view;
     return view;
   }
@@ -378,7 +347,7 @@ export class Explorer {
     const name = this.#nameOf(way);
     if (way < 0 || way % WAYS > Way.OVER) return name;
     const process = Math.floor(way / WAYS);
-    const contents = this.#parts.contents(row[0]);
+    const contents = this.#log.contents(row[0]);
     const words = this.#tree.words(row[1 + process], contents, way % WAYS === Way.OVER);
     const known = this.#tree.results(row[1 + process]).length;
     const told = this.#tree.results(after[1 + process]).slice(known);

@@ -1,10 +1,10 @@
-/** What a memory holds, decoded: as much as the invariants are about. */
-import { LatestProjection } from '../../../actors/layout-store.ts';
-import { type LogMemory, tailOf } from '../../../actors/log-memory.ts';
+import type { LogMemory } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
 import { heldAt, knownPositions } from '../simulation/log-scan.ts';
-import { SLOTS } from './log-parts.ts';
+import type { TestLog } from '../simulation/test-log.ts';
 
+/** Addresses of a storage unit: more than any configuration grants. */
+export const SLOTS = 16;
 export const UNWRITTEN = 'unwritten';
 export const JUNK = 'junk';
 
@@ -31,15 +31,16 @@ export function identityOf(thread: number, sequence: number): string {
   return `${thread}.${sequence}`;
 }
 
-export function viewOf(memory: LogMemory): LogView {
-  const map = new LatestProjection(memory.layoutStore).map();
+export function viewOf(log: TestLog): LogView {
+  const { memory, tail } = log;
+  const map = log.map();
   const { sequencer } = memory;
   const sealed = Array.from({ length: memory.unitCount }, (_, i) =>
     memory.unit(i).slots.sealedEpoch(),
   );
   return {
     epoch: map.epoch,
-    tail: tailOf(memory, map),
+    tail,
     sealed: [...sealed, sequencer.sealedEpoch()],
     positions: Array.from({ length: SLOTS }, (_, position) => positionOf(memory, map, position)),
     lockOwner: sequencer.lockOwner(),

@@ -7,11 +7,10 @@ import type { ActorContext } from '../../../actors/actor.ts';
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { LogClient, type LogClientOptions } from '../../log/log-client.ts';
-import { membershipOf } from '../../log/membership.ts';
-import { repair } from '../../recovery/repair.ts';
-
-type Parts = Pick<LogClientOptions, 'memory' | 'incarnation' | 'times' | 'flight' | 'link'>;
+import { Flight } from '../../../shared-memory/flight.ts';
+import type { LinkKind } from '../../log/client-options.ts';
+import type { LogClient } from '../../log/log-client.ts';
+import type { TestLog } from '../simulation/test-log.ts';
 
 export type Pending = { readonly atMs: number } & (
   | { readonly kind: 'access' | 'pause'; readonly timer: number }
@@ -30,23 +29,17 @@ export class PacedClient implements ActorContext {
   readonly now: () => number;
 
   constructor(
+    log: TestLog,
     thread: number,
-    { memory, incarnation, times, flight, link }: Parts,
     now: () => number,
+    link: LinkKind = 'direct',
+    memory = log.memory,
   ) {
-    const membership = membershipOf(memory);
+    const { threads } = log.memory;
+    const [flight, incarnation] = [new Flight(threads, thread), threads.incarnation(thread)];
     this.self = clientActor(thread);
     this.now = now;
-    this.client = new LogClient({
-      memory,
-      incarnation,
-      times,
-      flight,
-      link,
-      membership,
-      repair,
-      paced: true,
-    });
+    this.client = log.newClient({ memory, incarnation, flight, link, paced: true });
     this.client.start(this);
   }
 

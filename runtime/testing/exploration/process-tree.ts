@@ -4,7 +4,7 @@
  * made once for each node and each content of the parts of the memory that it touches.
  */
 import { assert } from '../../../shared-memory/assert.ts';
-import type { Contents, LogParts } from './log-parts.ts';
+import type { Contents, ExploredLog } from './explored-log.ts';
 import { Process, type ProcessRun, type ProcessSpec, type Result } from './process.ts';
 
 export type NodeId = number;
@@ -72,9 +72,7 @@ const RUNS_MAX = 4000;
 export class ProcessTree {
   readonly processes: readonly Process[];
   readonly roots: readonly NodeId[];
-  /** Steps made by production code, replays not counted. */
-  stepsMade = 0;
-  readonly #parts: LogParts;
+  readonly #log: ExploredLog;
   readonly #nodes: TreeNode[] = [];
   readonly #ids = new Map<string, NodeId>();
   readonly #runs = new Map<NodeId, ProcessRun>();
@@ -82,11 +80,11 @@ export class ProcessTree {
   readonly #without = { dead: [] as NodeId[], gone: [] as NodeId[] };
 
   /** Begins all processes, in their order. Thread indexes from `firstThread`. */
-  constructor(specs: readonly ProcessSpec[], parts: LogParts, firstThread: number) {
-    this.#parts = parts;
-    this.processes = specs.map((spec, i) => new Process(spec, parts, firstThread + i));
+  constructor(specs: readonly ProcessSpec[], log: ExploredLog, firstThread: number) {
+    this.#log = log;
+    this.processes = specs.map((spec, i) => new Process(spec, log, firstThread + i));
     this.roots = this.processes.map((process, i) => {
-      const contents = this.#allContents();
+      const contents = log.snapshot();
       const run = process.begin();
       const root = this.#add(`begin ${i}`, {
         process: i,
@@ -105,15 +103,6 @@ export class ProcessTree {
       this.#runs.set(root, run);
       return root;
     });
-  }
-
-  get nodes(): number {
-    return this.#nodes.length;
-  }
-
-  /** What the buffers hold, whatever was known of it. */
-  #allContents(): Contents {
-    return Array.from({ length: this.#parts.homes + 1 }, (_, part) => this.#parts.store(part));
   }
 
   state(node: NodeId): NodeState {
@@ -153,16 +142,15 @@ export class ProcessTree {
   }
 
   #make(node: NodeId, contents: Contents, over: boolean) {
-    this.stepsMade++;
-    const parts = this.#parts;
+    const log = this.#log;
     const one = this.#nodes[node];
     const { recorder, memory } = this.processes[one.process];
     const run = this.#runs.get(node) ?? this.#replay(node);
     this.#runs.delete(node);
-    parts.load(contents);
+    log.load(contents);
     const inLock: (readonly number[])[] = [];
     memory.onLock = () => {
-      inLock.push(this.#writes(contents, recorder.touched | (1 << parts.sequencer)));
+      inLock.push(this.#writes(contents, recorder.touched | (1 << log.sequencer)));
     };
     recorder.begin();
     run.step(over);
@@ -176,7 +164,7 @@ export class ProcessTree {
   }
 
   #writes(contents: Contents, touched: number): number[] {
-    const after = this.#parts.storeAll(contents, touched);
+    const after = this.#log.storeAll(contents, touched);
     return after.flatMap((content, part) => (content === contents[part] ? [] : [part, content]));
   }
 
@@ -252,14 +240,14 @@ export class ProcessTree {
     const process = this.processes[root.process];
     const { recorder } = process;
     recorder.muted++;
-    this.#parts.load(root.contents);
+    this.#log.load(root.contents);
     const run = process.begin();
-    this.#parts.changed(this.#parts.everything);
+    this.#log.changed(this.#log.everything);
     for (const { contents, over } of steps) {
-      this.#parts.load(contents);
+      this.#log.load(contents);
       recorder.begin();
       run.step(over);
-      this.#parts.changed(recorder.touched);
+      this.#log.changed(recorder.touched);
     }
     recorder.muted--;
     return run;

@@ -3,10 +3,10 @@ import { type Message, MessageType } from '../../../actors/message.ts';
 import { OneSided } from '../../../actors/one-sided.ts';
 import { SEQUENCER_BUSY, SequencerSteps } from '../../../actors/sequencer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { Flight } from '../../../shared-memory/flight.ts';
-import type { ClientTimes, LinkKind } from '../../log/client-options.ts';
+import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
-import { type LogParts, SLOTS } from './log-parts.ts';
+import type { ExploredLog } from './explored-log.ts';
+import { SLOTS } from './log-view.ts';
 import { PacedClient } from './paced-client.ts';
 import { RecordedMemory, Recorder } from './recording.ts';
 
@@ -37,13 +37,6 @@ export interface ProcessSpec {
 
 /** The clock stands still, but for the moments in which a process loses its patience. */
 const OVER_MS = 1000;
-const TIMES: ClientTimes = {
-  holeFillMs: 10,
-  requestMs: 1e12,
-  operationMs: 1e12,
-  takeoverMs: 100,
-  sessionTimeoutMs: 1000,
-};
 
 export class Process {
   readonly spec: ProcessSpec;
@@ -51,13 +44,13 @@ export class Process {
   readonly incarnation: number;
   readonly recorder = new Recorder();
   readonly memory: RecordedMemory;
-  readonly parts: LogParts;
+  readonly log: ExploredLog;
 
-  constructor(spec: ProcessSpec, parts: LogParts, thread: number) {
+  constructor(spec: ProcessSpec, log: ExploredLog, thread: number) {
     this.spec = spec;
-    this.parts = parts;
+    this.log = log;
     this.thread = thread;
-    this.memory = new RecordedMemory(parts, this.recorder);
+    this.memory = new RecordedMemory(log, this.recorder);
     this.incarnation = this.memory.raw.threads.incarnation(thread);
   }
 
@@ -80,11 +73,9 @@ export class ProcessRun {
   readonly #paced: PacedClient;
 
   constructor(process: Process) {
-    const { memory, thread, incarnation, spec } = process;
+    const { log, memory, thread, spec } = process;
     this.#process = process;
-    const flight = new Flight(memory.raw.threads, thread);
-    const parts = { memory, incarnation, times: TIMES, flight, link: spec.link ?? 'direct' };
-    this.#paced = new PacedClient(thread, parts, () => this.#nowMs);
+    this.#paced = new PacedClient(log, thread, () => this.#nowMs, spec.link, memory);
     this.#serveHere();
     this.#inFlight(() => spec.begin(this.#paced.client, (result) => this.results.push(result)));
   }
@@ -112,8 +103,8 @@ export class ProcessRun {
 
   /** Every step is a flight of its own. */
   #inFlight(body: () => void): void {
-    const { parts, thread } = this.#process;
-    parts.setFlights(thread, ++this.#steps);
+    const { log, thread } = this.#process;
+    log.setFlights(thread, ++this.#steps);
     try {
       body();
       assert(this.#paced.pending.length <= 1, 'a process waits for one thing');
@@ -122,19 +113,19 @@ export class ProcessRun {
       this.#paced.pending.length = 0;
       this.results.push({ kind: 'failed', position: -1, what: String(error) });
     }
-    parts.setFlights(thread, 0);
+    log.setFlights(thread, 0);
   }
 
   /** The steps of units and sequencer: what they look at is no answer to the process. */
   #serveHere(): void {
-    const { memory, recorder, parts, incarnation } = this.#process;
+    const { memory, recorder, log, incarnation } = this.#process;
     const capacity = { limit: () => SLOTS, urgentLimit: () => SLOTS };
     const steps = new SequencerSteps(memory.raw.sequencer, capacity, incarnation);
     const inner = new OneSided(memory.raw, steps);
     const serve = inner.serve.bind(inner);
     inner.serve = (request: Message, reply: Message): void => {
       const isUnit = isUnitActor(request.to);
-      recorder.touch(isUnit ? unitIndexOf(request.to) : parts.sequencer);
+      recorder.touch(isUnit ? unitIndexOf(request.to) : log.sequencer);
       this.request = wordsOfRequest(request);
       serve(request, reply);
       const { outcome, position, value, extra, extraCount } = reply;

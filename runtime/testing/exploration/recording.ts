@@ -8,7 +8,7 @@ import { LogMemory } from '../../../actors/log-memory.ts';
 import type { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import type { UnitMemory } from '../../../shared-memory/unit-memory.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
-import type { LogParts } from './log-parts.ts';
+import type { ExploredLog } from './explored-log.ts';
 
 export class Recorder {
   /** A bit a part. */
@@ -101,10 +101,10 @@ export class RecordedMemory extends LogMemory {
   onLock: (leaving: boolean) => void = () => {};
   readonly #watched: readonly UnitMemory[];
 
-  constructor(parts: LogParts, recorder: Recorder) {
-    super(parts.buffers);
-    this.raw = new LogMemory(parts.buffers);
-    this.#watched = parts.buffers.units.map((_, index) =>
+  constructor(log: ExploredLog, recorder: Recorder) {
+    super(log.buffers);
+    this.raw = new LogMemory(log.buffers);
+    this.#watched = log.buffers.units.map((_, index) =>
       watchedUnit(super.unit(index), index, recorder),
     );
     const replace = (name: keyof LogMemory, value: unknown): void => {
@@ -112,12 +112,12 @@ export class RecordedMemory extends LogMemory {
     };
     const { sequencer, layoutStore, threads, homes } = this;
     for (const one of [sequencer, this.raw.sequencer]) this.#watchLock(one);
-    replace('sequencer', watched(sequencer, parts.sequencer, recorder));
-    replace('layoutStore', watched(layoutStore, parts.layoutStore, recorder));
+    replace('sequencer', watched(sequencer, log.sequencer, recorder));
+    replace('layoutStore', watched(layoutStore, log.layoutStore, recorder));
     // Between two steps no process is in flight; the counts are the explorer's.
     const isOn = (count: unknown): unknown => (count as number) & 1;
-    replace('threads', watched(threads, parts.threads, recorder, {}, { flight: isOn }));
-    replace('homes', watched(homes, parts.homes, recorder));
+    replace('threads', watched(threads, log.threads, recorder, {}, { flight: isOn }));
+    replace('homes', watched(homes, log.homes, recorder));
   }
 
   #watchLock(sequencer: SequencerMemory): void {

@@ -4,19 +4,25 @@
  */
 import { slowTailOf } from '../../../actors/log-memory.ts';
 import { assert } from '../../../shared-memory/assert.ts';
+import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
 import { type LogEntry, type Position, type StreamId, shown } from '../../log/log-entry.ts';
 import { changeAsAsked } from '../../recovery/asked-change.ts';
 import type { FinalState } from './log-checker.ts';
 import {
+  checkDecided,
+  checkPlayback,
   knownPositions,
   type Scan,
   scannedPositions,
+  type Wanted,
   wrongChain,
-  wrongPlayback,
 } from './log-scan.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 import { StreamPlayer } from './stream-player.ts';
+
+const ENTRY: Wanted = { outcomes: [SlotOutcome.WRITTEN], words: 'the entry that was read' };
+const DELETED: Wanted = { outcomes: [SlotOutcome.JUNK, SlotOutcome.TRIMMED], words: 'no entry' };
 
 const decoder = new TextDecoder();
 
@@ -43,13 +49,22 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
   const end = grantsAnew ? Math.max(log.tail, slowTailOf(log.memory, log.map())) : log.tail;
   for (let position = 0; position < end; position++) {
     entries.push(decided(log, auditor, position, mayLose));
-    checkReplicas(log, position);
+    checkDecided(
+      log.memory,
+      log.map(),
+      position,
+      entries[position]?.kind === 'data' ? ENTRY : DELETED,
+    );
   }
   const isWhole = !entries.includes(undefined);
   for (const stream of streams) {
     const scanned = scannedPositions(entries, stream);
     // What is lost may be part of any stream: a client that plays over it is told so.
-    if (isWhole) checkStream(log, auditor, stream, entries);
+    if (isWhole) {
+      const player = new StreamPlayer(log.clients[auditor], stream);
+      log.ran(auditor, () => player.play(true));
+      checkPlayback(stream, scanned, player.positions);
+    }
     markWalks(log, entries, grants.get(stream) ?? []);
     for (const player of players) {
       if (player.stream === stream && !grantsAnew) checkPlayer(player, scanned);
@@ -112,24 +127,6 @@ function checkChains(log: SimulatedLog): void {
     const wrong = wrongChain(position, replicas);
     assert(wrong === undefined, `${wrong}`);
   }
-}
-
-function checkReplicas(log: SimulatedLog, position: Position): void {
-  const replicas = log.at(position);
-  // Lost, or forgotten below a trim.
-  if (replicas.length === 0) return;
-  const deleted = replicas.every((one) => one === 'junk' || one === 'trimmed');
-  const same = replicas[0] !== 'unwritten' && replicas.every((one) => one === replicas[0]);
-  const agree = same || deleted;
-  assert(agree, `replicas agree: position=${position}, ${replicas.join(' | ')}`);
-}
-
-/** A reader that begins now is given what a scan of the whole log finds. */
-function checkStream(log: SimulatedLog, auditor: number, stream: StreamId, entries: Scan): void {
-  const player = new StreamPlayer(log.clients[auditor], stream);
-  log.ran(auditor, () => player.play(true));
-  const wrong = wrongPlayback(entries, stream, player.positions);
-  assert(wrong === undefined, `${wrong}`);
 }
 
 /** A client's reader was given every entry that is still there, up to where it has played. */

@@ -1,9 +1,12 @@
 /**
- * What every audit of a whole log asks, in simulation, exploration and stress: what the replicas hold,
+ * The audit of a whole log, for `tangolog run`, simulation, exploration and stress: what the replicas hold,
  * whether they agree, and whether a stream is what a scan finds (protocol.md#chain-order, #backpointers).
+ * Each check throws a VerificationError at the first difference.
  */
+import { setImmediate } from 'node:timers/promises';
 import type { UnitId } from '../../../actors/actor-ids.ts';
 import type { LogMemory } from '../../../actors/log-memory.ts';
+import type { ProjectionMap } from '../../../actors/projection.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import {
@@ -13,19 +16,75 @@ import {
   type Position,
   type StreamId,
 } from '../../log/log-entry.ts';
+import type { SharedLog } from '../../shared-log.ts';
+
+interface Place {
+  readonly position?: number;
+  readonly unit?: number;
+  readonly stream?: number;
+}
+
+/** What differs, and where. */
+export interface Difference extends Place {
+  readonly expected: string;
+  readonly found: string;
+}
+
+export class VerificationError extends Error {
+  override readonly name = 'VerificationError';
+  readonly difference: Difference;
+
+  constructor(place: Place, expected: string, found: string) {
+    const where = Object.entries(place).map(([name, value]) => `${name}=${value}`);
+    super(`${where.join(', ')}: expected ${expected}, found ${found}`);
+    this.difference = { ...place, expected, found };
+  }
+}
+
+/** What every replica of a position has to hold, and the words for it. */
+export interface Wanted {
+  readonly outcomes: readonly SlotOutcome[];
+  readonly words: string;
+}
+
+/** How many entries a check goes through before it gives the event loop a turn. */
+export const TURN_ENTRIES = 4096;
+
+const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
+  [SlotOutcome.UNWRITTEN]: 'an undecided position',
+  [SlotOutcome.WRITTEN]: 'an entry',
+  [SlotOutcome.JUNK]: 'junk',
+  [SlotOutcome.TRIMMED]: 'a trimmed position',
+};
 
 export type Held = DataEntry | 'unwritten' | 'junk' | 'trimmed';
 
 /** By position; undefined where nothing can be read. */
 export type Scan = readonly (LogEntry | undefined)[];
 
-export function heldAt(memory: LogMemory, unit: UnitId, address: number, position: Position): Held {
+/** Sets the unit's reader on the entry, if there is one. */
+export function locate(
+  memory: LogMemory,
+  unit: UnitId,
+  address: number,
+  position: Position,
+): SlotOutcome {
   const { reader, slots } = memory.unit(unit);
   const outcome = slots.look(address);
+  try {
+    return outcome === SlotOutcome.WRITTEN ? reader.locate(address, position) : outcome;
+  } catch {
+    const found = 'bytes that are no entry of this position';
+    throw new VerificationError({ position, unit }, 'an intact entry', found);
+  }
+}
+
+export function heldAt(memory: LogMemory, unit: UnitId, address: number, position: Position): Held {
+  const outcome = locate(memory, unit, address, position);
   if (outcome === SlotOutcome.UNWRITTEN) return 'unwritten';
   if (outcome === SlotOutcome.JUNK) return 'junk';
   if (outcome === SlotOutcome.TRIMMED) return 'trimmed';
-  reader.locate(address, position);
+  const { reader } = memory.unit(unit);
   const entry = copyEntry(reader, position);
   assert(reader.confirm(address), 'no thread trims while a test looks');
   return entry;
@@ -38,6 +97,30 @@ export function wrongChain(position: Position, replicas: readonly string[]): str
   return `replicas disagree: position=${position}, head first: ${replicas.join(' | ')}`;
 }
 
+/** Every replica holds what is wanted, and an entry has the bytes of the head's: header and payload. */
+export function checkDecided(
+  memory: LogMemory,
+  map: ProjectionMap,
+  position: Position,
+  { outcomes, words }: Wanted,
+): void {
+  let head: Uint8Array | undefined;
+  for (const unit of map.chainOf(position)) {
+    const outcome = locate(memory, unit, map.addressOf(position), position);
+    if (!outcomes.includes(outcome)) {
+      throw new VerificationError({ position, unit }, words, OUTCOMES[outcome] ?? `${outcome}`);
+    }
+    if (outcome !== SlotOutcome.WRITTEN) continue;
+    const { reader, bytes } = memory.unit(unit);
+    const entry = bytes.subarray(reader.entryOffset, reader.payloadOffset + reader.payloadBytes);
+    head ??= entry;
+    if (head === entry || Buffer.compare(head, entry) === 0) continue;
+    const at = head.findIndex((byte, i) => byte !== entry[i]);
+    const expected = `byte ${at} of the entry to be ${head[at]}, as at the head`;
+    throw new VerificationError({ position, unit }, expected, `${entry[at]}`);
+  }
+}
+
 /** The entries of a stream, ascending. */
 export function scannedPositions(scan: Scan, stream: StreamId): Position[] {
   return scan.flatMap((one) =>
@@ -45,17 +128,35 @@ export function scannedPositions(scan: Scan, stream: StreamId): Position[] {
   );
 }
 
-/** What is wrong with `played`, which a reader that began after the scan was given. */
-export function wrongPlayback(
-  scan: Scan,
+/** A reader that began after the scan has played what the scan found: in order, each once. */
+export function checkPlayback(
   stream: StreamId,
+  scanned: readonly Position[],
   played: readonly Position[],
-): string | undefined {
-  const scanned = scannedPositions(scan, stream);
+): void {
   const at = [...scanned, undefined].findIndex((position, i) => played[i] !== position);
-  return at < 0
-    ? undefined
-    : `entry ${at} of stream ${stream}: played=${played[at]}, scanned=${scanned[at]}`;
+  if (at < 0) return;
+  const count = scanned.length;
+  const step = `position ${scanned[at]} as entry ${at + 1} of ${count}`;
+  const expected = at < count ? step : `its end after ${count} entries`;
+  const found = `${played[at] ?? 'its end'} when played by backpointers`;
+  throw new VerificationError({ stream }, expected, found);
+}
+
+/** The same for a new cursor of an open log. */
+export async function checkStream(
+  log: SharedLog,
+  stream: StreamId,
+  from: Position,
+  scanned: readonly Position[],
+): Promise<void> {
+  const cursor = log.stream(stream, from);
+  await cursor.sync();
+  const played: Position[] = [];
+  for (let entry = cursor.readnextSync(); entry !== undefined; entry = cursor.readnextSync()) {
+    if (played.push(entry.position) % TURN_ENTRIES === 0) await setImmediate();
+  }
+  checkPlayback(stream, scanned, played);
 }
 
 /** The latest positions of a stream as the sequencer knows them, descending. */

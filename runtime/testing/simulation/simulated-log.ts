@@ -15,48 +15,41 @@ import {
 } from '../../../actors/actor-ids.ts';
 import { sequencerOf, tenureOf } from '../../../actors/adoption.ts';
 import { LatestProjection } from '../../../actors/layout-store.ts';
-import { type LogBuffers, LogMemory, tailOf } from '../../../actors/log-memory.ts';
+import { LogMemory } from '../../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
 import { journalThread } from '../../../actors/placement.ts';
-import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../../actors/projection.ts';
+import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { StorageUnit } from '../../../actors/storage-unit.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
-import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
-import type { ClientTimes, LinkKind } from '../../log/client-options.ts';
-import { LogClient } from '../../log/log-client.ts';
+import type { LinkKind } from '../../log/client-options.ts';
+import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
-import { membershipOf } from '../../log/membership.ts';
 import type { Procedure } from '../../log/procedure.ts';
 import { Housekeeper } from '../../recovery/housekeeper.ts';
 import { Monitor } from '../../recovery/monitor.ts';
-import { repair } from '../../recovery/repair.ts';
 import { HostedActor, type Slowness, type Tears } from './hosted-actor.ts';
-import { heldAt } from './log-scan.ts';
 import { Operation, type Outcome } from './operation.ts';
 import { ABSENT, HOUSEKEEPER, JOURNAL, worldId } from './routes.ts';
 import { type MemoryNotes, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { SimulatedThread } from './simulated-thread.ts';
-import { type SmallSizes, smallLog } from './small-log.ts';
+import { TestLog, type TestLogOptions } from './test-log.ts';
 
 export interface SimulatedLogOptions
-  extends Partial<Omit<SmallSizes, 'storageUnits' | 'spareUnits' | 'isKept'>> {
+  extends Partial<Omit<TestLogOptions, 'storageUnits' | 'spareUnits' | 'isKept'>> {
   readonly chains?: number;
   /** Memory for further storage units. */
   readonly spares?: number;
   readonly clients?: number;
-  readonly times?: Partial<ClientTimes>;
   /** How the clients reach the log, in turn; by mailbox if not given. */
   readonly links?: readonly LinkKind[];
   /** Whether a client's steps on shared memory are events of their own; true if not given. */
   readonly isPaced?: (client: number) => boolean;
-  /** Clients that wait for too long reconfigure by themselves. */
-  readonly repairs?: boolean;
   /** Clients use `memory` itself, so that a test can replace its methods. */
   readonly sharesViews?: boolean;
   /** Puts an observer, or a liar, in the place of an actor; `inner` is the production one. */
@@ -88,19 +81,10 @@ const THREADS_BESIDE_UNITS = 3;
 const CLIENTS_MAX = 12;
 /** The owner and the bystander come before the clients. */
 const OTHERS = 2;
-const TIMES: ClientTimes = {
-  holeFillMs: 10,
-  requestMs: 50,
-  operationMs: 300,
-  takeoverMs: 20,
-  sessionTimeoutMs: 300,
-};
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
-export class SimulatedLog {
+export class SimulatedLog extends TestLog {
   readonly world: World;
-  readonly memory: LogMemory;
   readonly clients: LogClient[] = [];
   readonly replicas: number;
   readonly supervisor: Supervisor;
@@ -117,26 +101,20 @@ export class SimulatedLog {
   /** Called when the monitor takes a thread for dead. */
   onSuspected: (thread: number) => void = () => {};
   readonly #options: SimulatedLogOptions;
-  readonly #buffers: LogBuffers;
   readonly #hosted = new Map<ActorId, HostedActor>();
-  readonly #latest: LatestProjection;
-  readonly #hasHousekeeper: boolean;
 
   constructor(world: World, options: SimulatedLogOptions = {}) {
     const { chains = 1, replicas = 2, clients = 2 } = options;
-    this.world = world;
-    this.replicas = replicas;
-    this.#options = options;
-    this.#hasHousekeeper = options.housekeeper ?? false;
     const storageUnits = chains * replicas;
     const spareUnits = options.spares ?? 0;
     const actorThreads = options.actorThreads ?? storageUnits + spareUnits + THREADS_BESIDE_UNITS;
     const attachMax = CLIENTS_MAX + OTHERS;
     const isKept = options.kept !== undefined;
     const units = { storageUnits, spareUnits, replicas };
-    const sizes = { ...options, ...units, actorThreads, attachMax, isKept };
-    ({ buffers: this.#buffers, memory: this.memory } = smallLog(sizes));
-    this.#latest = new LatestProjection(this.memory.layoutStore);
+    super({ ...options, ...units, actorThreads, attachMax, isKept });
+    this.world = world;
+    this.replicas = replicas;
+    this.#options = options;
     options.kept?.fill(this.memory);
     this.supervisor = new Supervisor(this, this.#thread(actorThreads));
     for (let thread = 0; thread < actorThreads; thread++) this.spawn(thread);
@@ -166,18 +144,13 @@ export class SimulatedLog {
     const { threads } = this.memory;
     if (threads.state(index) !== ThreadState.FREE) threads.release(index);
     const thread = this.#thread(index);
-    if (index === this.memory.sizes.actorThreads - 1 && this.#hasHousekeeper) {
+    if (index === this.memory.sizes.actorThreads - 1 && this.#options.housekeeper) {
       this.#addHousekeeper(thread);
     }
     const { kept } = this.#options;
     if (kept === undefined || index !== journalThread(this.memory.sizes)) return;
     const client = this.#newClient(thread, undefined, 'direct', false);
     this.#host(JOURNAL, kept.journal(client), thread, undefined);
-  }
-
-  /** The newest projection, whatever the clients know of it. */
-  map(): ProjectionMap {
-    return this.#latest.map();
   }
 
   /** The thread of a client. */
@@ -253,14 +226,6 @@ export class SimulatedLog {
     return this.value(this.run(client, procedure));
   }
 
-  get projection(): Projection {
-    return this.map().projection;
-  }
-
-  get tail(): Position {
-    return tailOf(this.memory, this.map());
-  }
-
   /** The client with this incarnation; -1: none of the clients. */
   clientOf(incarnation: number): number {
     return this.clients.findIndex((client) => client.incarnation === incarnation);
@@ -284,29 +249,6 @@ export class SimulatedLog {
       return home >= 0 && !this.threads[home].dead;
     };
     return actors.every(isServed) && rebuildOf(map.projection) === undefined;
-  }
-
-  /** Granted, and not complete on its chain. */
-  isHole(position: Position): boolean {
-    const map = this.map();
-    const last = map.chainOf(position).at(-1);
-    if (last === undefined || position >= this.tail) return false;
-    const there = this.memory.unit(last).slots.look(map.addressOf(position));
-    return there === SlotOutcome.UNWRITTEN;
-  }
-
-  /** What each replica holds at `position`, head first: a state, or writer and text of a value. */
-  at(position: Position): string[] {
-    const map = this.map();
-    const address = map.addressOf(position);
-    return map.chainOf(position).map((unit) => this.atAddress(unit, address, position));
-  }
-
-  atAddress(unit: number, address: number, position: Position): string {
-    const entry = heldAt(this.memory, unit, address, position);
-    if (typeof entry === 'string') return entry;
-    const { thread, sequence } = entry.writer;
-    return `${thread}/${sequence}:${decoder.decode(entry.payload)}`;
   }
 
   /** The world's name for the actor that serves `to` now; brings the actor to life where it is at home. */
@@ -359,19 +301,13 @@ export class SimulatedLog {
     paced: boolean,
   ): LogClient {
     const memory =
-      watched?.memory ?? (this.#options.sharesViews ? this.memory : new LogMemory(this.#buffers));
+      watched?.memory ?? (this.#options.sharesViews ? this.memory : new LogMemory(this.buffers));
     const { flight, incarnation } = thread;
-    const times = { ...TIMES, ...this.#options.times };
-    const membership = membershipOf(memory);
-    const repairs = this.#options.repairs ? { repair } : {};
-    return new LogClient({
-      ...{ memory, incarnation, times, flight, link, membership, paced },
-      ...repairs,
-    });
+    return this.newClient({ memory, incarnation, flight, link, paced });
   }
 
   #watchedMemory(id: ActorId, notes: MemoryNotes): SimulatedMemory {
-    return new SimulatedMemory(this.#buffers, id, () => this.world.effect(id), notes);
+    return new SimulatedMemory(this.buffers, id, () => this.world.effect(id), notes);
   }
 
   #host(

@@ -37,7 +37,7 @@ export interface SmallSizes {
   readonly streamsMax: number;
 }
 
-type GivenSizes = Partial<SmallSizes> &
+export type GivenSizes = Partial<SmallSizes> &
   Pick<SmallSizes, 'storageUnits' | 'replicas' | 'actorThreads' | 'attachMax'>;
 
 /** Small, so that chunks change hands often. */

@@ -1,12 +1,15 @@
 /** All executions of a scenario in one mode. */
+
+import type { Contents, ExploredLog } from '../../../runtime/testing/exploration/explored-log.ts';
+import { once } from '../../../runtime/testing/papers/scripted-log.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { Choices } from './choices.ts';
 import { Execution } from './execution.ts';
 import { Host, objectOf } from './host.ts';
-import { InterleavedLog } from './interleaved-log.ts';
 import type { Grain, Layout, Mode } from './mode.ts';
 import type { Placed } from './recorded-map.ts';
 import type { Scenario } from './scenario.ts';
+import { type Clock, logFor, SteppedClient } from './stepped-client.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
 import { checkExecution, INITIALLY } from './verdict.ts';
 
@@ -45,16 +48,15 @@ class Stage {
   readonly #scenario: Scenario;
   readonly #layout: Layout;
   readonly #keys: string;
-  readonly #log: InterleavedLog;
+  readonly #log: ExploredLog;
+  readonly #clock: Clock = { nowMs: 0 };
+  #prepared: Contents = [];
 
   constructor(scenario: Scenario, layout: Layout) {
     this.#scenario = scenario;
     this.#layout = layout;
     this.#keys = KEYS + (scenario.keys ?? '');
-    this.#log = new InterleavedLog(
-      scenario.transactions.length + OBSERVERS + 1,
-      layout === 'two objects',
-    );
+    this.#log = logFor(scenario.transactions.length + OBSERVERS + 1, layout === 'two objects');
   }
 
   /** The objects are there, with their first values. */
@@ -64,19 +66,24 @@ class Stage {
     for (const [key, value] of Object.entries(INITIAL)) {
       host.mapOf(key).setSync(key, `${value} ${INITIALLY}`);
     }
-    this.#log.keep();
+    this.#prepared = this.#log.snapshot();
   }
 
   /** One execution; how it ended. Throws what is wrong, with the steps that led there. */
   async perform(mode: Mode, choices: Choices, settle: () => Promise<void>): Promise<string> {
     const { transactions, expect, trims = false } = this.#scenario;
-    this.#log.restore();
+    this.#log.changed(this.#log.everything);
+    this.#log.load(this.#prepared);
+    this.#clock.nowMs = 0;
     const hosts: Host[] = [];
     for (const [i, spec] of transactions.entries()) hosts.push(await this.#hostOf(spec, i));
     const early = await this.#observers(transactions.length + 1);
     const execution = new Execution(mode, hosts, transactions, choices, {
       settle,
-      replaceSequencer: () => this.#log.replaceSequencer(this.#log.client(OPERATOR)),
+      replaceSequencer: () => {
+        const { link } = this.#host(OPERATOR).client;
+        link.runSync(once({ sequencer: 'replace' })(link.client));
+      },
     });
     try {
       await execution.run();
@@ -97,7 +104,7 @@ class Stage {
   }
 
   #host(number: number): Host {
-    return new Host(this.#log.client(number), this.#layout, this.#keys);
+    return new Host(new SteppedClient(this.#log, number, this.#clock), this.#layout, this.#keys);
   }
 
   async #hostOf({ keys = this.#keys }: TransactionSpec, number: number): Promise<Host> {

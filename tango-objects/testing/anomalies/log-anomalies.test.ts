@@ -6,10 +6,10 @@ import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { TangoMap } from '../../tango-map.ts';
 import type { Execution } from './execution.ts';
 import { exploreAll, modesOf } from './explore.ts';
-import { InterleavedLog } from './interleaved-log.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';
 import { blind, happened, last, oneOf, reader, told } from './scenario-parts.ts';
+import { logFor, SteppedClient } from './stepped-client.ts';
 import type { Session, TransactionSpec } from './transaction-spec.ts';
 
 const log = suite('log anomalies');
@@ -372,7 +372,7 @@ explores(
 );
 
 log('read set overflow: refused before anything is written', async () => {
-  const { link, views } = new InterleavedLog(1, false).client(0);
+  const { link, views } = new SteppedClient(logFor(1, false), 0, { nowMs: 0 });
   const map = await views.object<TangoMap<string, number>>(TangoMap, 'm');
   const tail = link.client.tail();
   const reads = (keys: number): Promise<void> =>

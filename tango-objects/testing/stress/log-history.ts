@@ -6,7 +6,7 @@ import {
   type FinalState,
   type LoggedOperation,
 } from '../../../runtime/testing/simulation/log-checker.ts';
-import { scannedPositions, wrongPlayback } from '../../../runtime/testing/simulation/log-scan.ts';
+import { checkStream, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
 import { STREAMS, valueIn } from './log-entries.ts';
 import type { ClientRecord } from './object-history.ts';
 
@@ -43,12 +43,8 @@ export async function auditBatch(
   const history = records.flatMap((record) => operationsOf(record, base));
   const wrong = [...checkBatch(history, entries.map(foundIn)), ...checkCursors(records, entries)];
   for (const stream of STREAMS) {
-    const cursor = log.stream(stream, base);
-    const played: Position[] = [];
-    await cursor.sync();
-    cursor.playSync(({ position }) => played.push(position));
-    const difference = wrongPlayback(entries, stream, played);
-    if (difference !== undefined) wrong.push(difference);
+    const checked = checkStream(log, stream, base, scannedPositions(entries, stream));
+    await checked.catch((error) => wrong.push(String(error)));
   }
   return wrong;
 }

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { LogEntry } from '../../../runtime/log/log-entry.ts';
-import { wrongPlayback } from '../../../runtime/testing/simulation/log-scan.ts';
+import { checkPlayback, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
 import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { planKill, VICTIM_KINDS } from './kill-plan.ts';
@@ -149,13 +149,14 @@ stress('finds a gap in what a cursor handed over, and an entry handed over twice
   assert.equal(handed([12]), ['client 3 was handed 12 of stream 1, not one of its entries']);
   assert.equal(handed([10, 13], { outcome: 'unknown' }), [], 'it died while it read');
   assert.equal(handed([10, 13], { outcome: 'unknown', client: 2 }).length, 1);
-  assert.is(wrongPlayback(entries, 1, [10, 11, 13, 14]), undefined);
+  const scanned = scannedPositions(entries, 1);
+  checkPlayback(1, scanned, [10, 11, 13, 14]);
   for (const wrong of [
     [10, 11, 13],
     [10, 13, 11, 14],
     [10, 11, 13, 14, 14],
   ])
-    assert.ok(wrongPlayback(entries, 1, wrong));
+    assert.throws(() => checkPlayback(1, scanned, wrong), /by backpointers/);
 });
 
 stress.run();

@@ -1,37 +1,17 @@
-/**
- * The memory of an explored log, in parts: each content that a part ever had has a number, and a
- * memory is a tuple of such numbers. So going back to an earlier memory copies only what differs.
- */
-import { homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
-import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
+import { LatestProjection } from '../../../actors/layout-store.ts';
 import {
   FLIGHTS_OFFSET,
   THREAD_RECORD_BYTES,
   THREAD_TABLE_HEADER_BYTES,
 } from '../../../shared-memory/thread-table-layout.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
-import { smallLog } from '../simulation/small-log.ts';
-
-/** Addresses of a storage unit: more than any configuration grants. */
-export const SLOTS = 16;
-const CHUNK_BYTES = 512;
-const EPOCHS_MAX = 12;
-const STREAMS_MAX = 2;
-
-export interface PartSizes {
-  /** Replicas of the one chain. */
-  readonly replicas: number;
-  readonly spares: number;
-  readonly processes: number;
-}
+import { TestLog, type TestLogOptions } from '../simulation/test-log.ts';
 
 export type MemoryId = number;
 /** The content of each part, by number. */
 export type Contents = readonly number[];
 
-export class LogParts {
-  readonly buffers: LogBuffers;
-  readonly log: LogMemory;
+export class ExploredLog extends TestLog {
   /** Numbers of the parts behind the units, whose numbers are 0, 1, ... */
   readonly sequencer: number;
   readonly layoutStore: number;
@@ -46,11 +26,14 @@ export class LogParts {
   readonly #memories: Contents[] = [];
   readonly #ids = new Map<string, MemoryId>();
 
-  constructor(sizes: PartSizes) {
-    this.buffers = beginLog(sizes);
-    this.log = new LogMemory(this.buffers);
-    const { units, sequencer, layoutStore, threads, homes } = this.buffers;
+  /** Objects can be used if `verdicts` is given: what their views share is then put back, too. */
+  constructor(options: TestLogOptions) {
+    super({ repairs: true, ...options });
+    for (let i = 0; i < this.memory.threads.count; i++) this.memory.threads.claim(i, i + 1);
+    const { units, sequencer, layoutStore, threads, homes, views, verdicts, counters } =
+      this.buffers;
     const all = [...units, sequencer, layoutStore, threads, homes];
+    if (options.verdicts !== undefined) all.push(views, verdicts, counters);
     this.sequencer = units.length;
     this.layoutStore = units.length + 1;
     this.threads = units.length + 2;
@@ -75,6 +58,7 @@ export class LogParts {
 
   /** Puts the contents of a memory into the buffers. */
   load(contents: Contents): void {
+    this.latest = new LatestProjection(this.memory.layoutStore);
     for (let part = 0; part < contents.length; part++) {
       if (this.#held[part] === contents[part]) continue;
       const [content, view] = [this.#contents[part][contents[part]], this.#views[part]];
@@ -84,8 +68,13 @@ export class LogParts {
     }
   }
 
+  /** What the buffers hold now. */
+  snapshot(): Contents {
+    return this.#views.map((_, part) => this.#store(part));
+  }
+
   /** Number of what a part's buffer holds now. */
-  store(part: number): number {
+  #store(part: number): number {
     const view = this.#views[part];
     const held = this.#held[part];
     if (held !== undefined && view.equals(this.#contents[part][held])) return held;
@@ -101,17 +90,17 @@ export class LogParts {
 
   /** `contents` with the parts in `touched` as the buffers have them now. */
   storeAll(contents: Contents, touched: number): Contents {
-    return contents.map((number, part) => ((touched >> part) & 1 ? this.store(part) : number));
+    return contents.map((number, part) => ((touched >> part) & 1 ? this.#store(part) : number));
   }
 
-  /** The explorer changes the buffers of these parts: what they hold is not known until store(). */
+  /** The explorer changes the buffers of these parts: what they hold is not known until they are stored. */
   changed(touched: number): void {
     for (let part = 0; part < this.#held.length; part++) {
       if ((touched >> part) & 1) this.#held[part] = undefined;
     }
   }
 
-  memory(contents: Contents): MemoryId {
+  idOf(contents: Contents): MemoryId {
     const key = contents.join();
     const known = this.#ids.get(key);
     if (known !== undefined) return known;
@@ -128,30 +117,4 @@ export class LogParts {
     if (contents === undefined) return this.#views.map((view) => Buffer.from(view));
     return contents.map((number, part) => this.#contents[part][number]);
   }
-
-  get memories(): number {
-    return this.#memories.length;
-  }
-}
-
-/** A log of one chain: each unit and the sequencer at home on its own thread. */
-function beginLog({ replicas, spares, processes }: PartSizes): LogBuffers {
-  const { buffers, memory } = smallLog({
-    storageUnits: replicas,
-    spareUnits: spares,
-    replicas,
-    actorThreads: replicas + spares + 1,
-    // The last one is the supervisor's.
-    attachMax: processes + 1,
-    slots: SLOTS,
-    chunks: processes + 4,
-    chunkBytes: CHUNK_BYTES,
-    epochsMax: EPOCHS_MAX,
-    streamsMax: STREAMS_MAX,
-  });
-  const { threads, homes, unitCount } = memory;
-  for (let thread = 0; thread < threads.count; thread++) threads.claim(thread, thread + 1);
-  for (let unit = 0; unit < unitCount; unit++) homes.move(homeIndexOf(unitActor(unit)), unit);
-  homes.move(homeIndexOf(sequencerActor(0)), unitCount);
-  return buffers;
 }

@@ -1,0 +1,89 @@
+/**
+ * The log of every test that chooses steps: production clients over a small memory, all on one thread. What
+ * extends it says only how the next step is chosen:
+ *
+ *   SimulatedLog   by chance, from a seed
+ *   ScriptedLog    by a script
+ *   ExploredLog    in every order, by going back to an earlier memory
+ */
+import { LatestProjection } from '../../../actors/layout-store.ts';
+import { type LogBuffers, type LogMemory, tailOf } from '../../../actors/log-memory.ts';
+import type { Projection, ProjectionMap } from '../../../actors/projection.ts';
+import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
+import type { ClientTimes } from '../../log/client-options.ts';
+import { LogClient, type LogClientOptions } from '../../log/log-client.ts';
+import type { Position } from '../../log/log-entry.ts';
+import { membershipOf } from '../../log/membership.ts';
+import { repair } from '../../recovery/repair.ts';
+import { heldAt } from './log-scan.ts';
+import { type GivenSizes, smallLog } from './small-log.ts';
+
+export interface TestLogOptions extends GivenSizes {
+  readonly times?: Partial<ClientTimes>;
+  /** Clients that wait for too long reconfigure by themselves. */
+  readonly repairs?: boolean;
+}
+
+/** Virtual milliseconds. */
+const TIMES: ClientTimes = {
+  holeFillMs: 10,
+  requestMs: 50,
+  operationMs: 300,
+  takeoverMs: 20,
+  sessionTimeoutMs: 300,
+};
+const decoder = new TextDecoder();
+
+export class TestLog {
+  readonly buffers: LogBuffers;
+  readonly memory: LogMemory;
+  protected latest: LatestProjection;
+  readonly #shared: Pick<LogClientOptions, 'times' | 'repair'>;
+
+  constructor(options: TestLogOptions) {
+    ({ buffers: this.buffers, memory: this.memory } = smallLog(options));
+    this.latest = new LatestProjection(this.memory.layoutStore);
+    this.#shared = { times: { ...TIMES, ...options.times }, ...(options.repairs && { repair }) };
+  }
+
+  newClient(own: Omit<LogClientOptions, 'times' | 'membership'>): LogClient {
+    return new LogClient({ membership: membershipOf(own.memory), ...this.#shared, ...own });
+  }
+
+  /** The newest projection, whatever the clients know of it. */
+  map(): ProjectionMap {
+    return this.latest.map();
+  }
+
+  get projection(): Projection {
+    return this.map().projection;
+  }
+
+  get tail(): Position {
+    return tailOf(this.memory, this.map());
+  }
+
+  /** Granted, and not complete on its chain. */
+  isHole(position: Position): boolean {
+    const map = this.map();
+    const last = map.chainOf(position).at(-1);
+    if (last === undefined || position >= this.tail) return false;
+    const there = this.memory.unit(last).slots.look(map.addressOf(position));
+    return there === SlotOutcome.UNWRITTEN;
+  }
+
+  /** What each replica holds at `position`, head first: a state, or writer and text of a value. */
+  at(position: Position): string[] {
+    const map = this.map();
+    const address = map.addressOf(position);
+    return map.chainOf(position).map((unit) => this.atAddress(unit, address, position));
+  }
+
+  atAddress(unit: number, address: number, position: Position): string {
+    const entry = heldAt(this.memory, unit, address, position);
+    if (typeof entry === 'string') return entry;
+    const { thread, sequence } = entry.writer;
+    return `${thread}/${sequence}:${decoder.decode(entry.payload)}`;
+  }
+
+}
