@@ -58,6 +58,7 @@ export class Views {
   readonly line: CallLine;
   readonly link: ViewsLink;
   readonly gate: OpenGate;
+  readonly listener: PlaybackListener;
   readonly playback: Playback;
   readonly outbox: Outbox;
   readonly sessions: Sessions;
@@ -67,7 +68,7 @@ export class Views {
   readonly #time: Timekeeper;
   readonly #plain: PlainChanges;
   readonly straight: Straight;
-  readonly #checkpointer: Checkpointer;
+  readonly checkpointer: Checkpointer;
   readonly requests: CheckpointRequests;
   readonly compaction: Compaction;
   readonly #digests: ViewDigests;
@@ -83,13 +84,14 @@ export class Views {
     this.holds = new Holds(client.memory.views, link.thread);
     this.sessions = new Sessions(client, link.thread, this.follow);
     this.session = this.sessions.own;
-    this.playback = new Playback(client, this.#listener(link));
+    this.listener = this.#listener(link);
+    this.playback = new Playback(client, this.listener);
     this.#references = new ReferenceReader(this.playback.loader);
     this.#digests = new ViewDigests(link, this.playback, (object) => this.hosted.get(object));
     this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
     this.precedence = new Precedence(client, this.playback);
     this.hosted = new HostedObjects(this, types);
-    this.#checkpointer = new Checkpointer({
+    this.checkpointer = new Checkpointer({
       client,
       playback: this.playback,
       objects: () => allObjects(this.directory),
@@ -101,8 +103,8 @@ export class Views {
       trims: compactAt > 0,
       thread: link.thread,
     });
-    this.compaction = new Compaction(client, this.#checkpointer, this.requests, compactAt);
-    this.room = this.#checkpointer.room;
+    this.compaction = new Compaction(client, this.checkpointer, this.requests, compactAt);
+    this.room = this.checkpointer.room;
     this.straight = new Straight(this);
     link.rested = () => this.straight.lookAgain();
     this.outbox = new Outbox(this);
@@ -194,7 +196,7 @@ export class Views {
   /** See Tango.checkpoint. */
   async checkpoint(): Promise<Position> {
     this.gate.check();
-    return this.run(this.#checkpointer.checkpoint());
+    return this.run(this.checkpointer.checkpoint());
   }
 
   /** See Tango.forget. */
@@ -202,7 +204,7 @@ export class Views {
     this.gate.check();
     checkPosition(position);
     if (position > this.client.tail()) throw unwritten(position);
-    await this.run(this.#checkpointer.forget(position));
+    await this.run(this.checkpointer.forget(position));
   }
 
   #listener({ client }: ViewsLink): PlaybackListener {
@@ -211,7 +213,7 @@ export class Views {
         if (batch.writer === client.incarnation) this.outbox.played(batch, outcomes);
       },
       marked: (mark, writer, position) => {
-        this.#checkpointer.marked(mark, writer, position);
+        this.checkpointer.marked(mark, writer, position);
         // States that were asked for are given although nothing else may be called here.
         if (this.compaction.isBusy) {
           this.straight.lookAgain();
@@ -224,7 +226,7 @@ export class Views {
           this.#digests.marked(position + 1, this.hosted.players());
       },
       checkpointed: (index) => {
-        this.#checkpointer.checkpointed(index);
+        this.checkpointer.checkpointed(index);
         this.compaction.checkpointed(index);
         this.#digests.checkpointed(index);
       },

@@ -166,6 +166,15 @@ export const CONFIGURATIONS: readonly Configuration[] = [
     prepare: usedSpare,
     kills: 1,
     mayStall: true,
+    processes: [appender('a'), replacer('g', 0), replacer('h', 1)],
+  },
+  {
+    name: '2G 1A, different units, takeover',
+    replicas: 2,
+    spares: 1,
+    prepare: usedSpare,
+    kills: 1,
+    mayStall: true,
     processes: [appender('a', impatient), replacer('g', 0), replacer('h', 1)],
   },
   {

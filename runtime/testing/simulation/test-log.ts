@@ -85,5 +85,4 @@ export class TestLog {
     const { thread, sequence } = entry.writer;
     return `${thread}/${sequence}:${decoder.decode(entry.payload)}`;
   }
-
 }

@@ -57,7 +57,7 @@ export class Execution {
   /** Until no client can go on. */
   async run(): Promise<void> {
     const { programs, mode } = this;
-    for (const { host } of programs) host.client.link.isDriven = false;
+    for (const { host } of programs) host.client.isDriven = false;
     for (const program of programs) void program.run();
     await this.#world.settle();
     for (let picks = 0; ; picks++) {

@@ -91,7 +91,7 @@ class Stage {
       await late.open(this.#keys);
       const living = [...hosts.filter(({ client }) => client.isAlive), ...early, late];
       for (const { client } of living) {
-        client.link.isDriven = true;
+        client.isDriven = true;
         await client.views.sync();
       }
       execution.lists = new Map([...this.#keys].map((key) => [key, listOf(late, key)]));

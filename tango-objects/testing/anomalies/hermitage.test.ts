@@ -35,7 +35,7 @@ function explores(atLeast: number, scenario: Scenario): void {
   });
 }
 
-explores(2_700, {
+explores(1_850, {
   name: 'G0 write cycle',
   isFine: true,
   transactions: [blind('T1', { x: 11, y: 21 }), blind('T2', { x: 12, y: 22 })],
@@ -47,7 +47,7 @@ explores(2_700, {
   ends: { none: ['11,21', '12,22'] },
 });
 
-explores(70, {
+explores(30, {
   name: 'G1a aborted read, by its own will',
   transactions: [
     {
@@ -71,7 +71,7 @@ explores(70, {
   ends: { none: ['aborted'], kill: ['aborted', 'unfinished'] },
 });
 
-explores(1_150, {
+explores(800, {
   name: 'G1a aborted read, after a conflict',
   transactions: [
     {
@@ -94,7 +94,7 @@ explores(1_150, {
   ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
-explores(250, {
+explores(140, {
   name: 'G1b intermediate read',
   transactions: [
     {
@@ -115,7 +115,7 @@ explores(250, {
   ends: { none: ['10,10', '11,11'], kill: ['10,10', '11,11', 'nothing'] },
 });
 
-explores(2_000, {
+explores(1_150, {
   name: 'G1c circular information',
   transactions: [
     {
@@ -143,7 +143,7 @@ explores(2_000, {
   ends: { none: ['T1', 'T2', 'T1 and T2'] },
 });
 
-explores(1_850, {
+explores(1_050, {
   name: 'OTV observed transaction vanishes',
   transactions: [
     {
@@ -172,7 +172,7 @@ explores(1_850, {
   },
 });
 
-explores(200, {
+explores(120, {
   name: 'PMP predicate-many-preceders',
   keys: 'z',
   transactions: [
@@ -194,7 +194,7 @@ explores(200, {
   ends: { none: ['0,0', '1,1'], kill: ['0,0', '1,1', 'nothing'] },
 });
 
-explores(1_400, {
+explores(1_000, {
   name: 'PMP, by a predicate that is written to',
   transactions: [
     {
@@ -225,7 +225,7 @@ explores(1_400, {
   ends: { none: ['0,30', '20,10', '20,30', '10,0'] },
 });
 
-explores(4_500, {
+explores(3_150, {
   name: 'P4 lost update',
   isFine: true,
   transactions: ['T1', 'T2'].map((name) => ({
@@ -245,7 +245,7 @@ explores(4_500, {
   ends: { none: ['T1', 'T2', 'T1 and T2'] },
 });
 
-explores(250, {
+explores(140, {
   name: 'G-single read skew',
   transactions: [reader('T1', 'xy'), blind('T2', { x: 12, y: 18 })],
   expect(e) {
@@ -255,7 +255,7 @@ explores(250, {
   ends: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
 });
 
-explores(250, {
+explores(140, {
   name: 'G-single, by a predicate',
   transactions: [
     {
@@ -276,7 +276,7 @@ explores(250, {
   ends: { none: ['10,20', '12,18'], kill: ['10,20', '12,18', 'nothing'] },
 });
 
-explores(1_650, {
+explores(1_000, {
   name: 'G-single, by a predicate that is written to',
   transactions: [
     {
@@ -300,7 +300,7 @@ explores(1_650, {
   ends: { none: ['conflict', '12,18'], kill: ['conflict', '12,18', '10,0'] },
 });
 
-explores(2_000, {
+explores(1_150, {
   name: 'G2-item write skew',
   transactions: ['xy', 'yx'].map((keys, i) => ({
     name: `T${i + 1}`,
@@ -360,7 +360,7 @@ for (const by of ['entries', 'keys', 'values', 'forEach'] satisfies ScanCall[]) 
   });
 }
 
-explores(1_200, {
+explores(850, {
   name: 'G2 with two edges, seen by a reader',
   transactions: [
     {

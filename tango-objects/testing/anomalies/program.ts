@@ -38,8 +38,8 @@ export class Program {
 
   step(): void {
     const { client } = this.host;
-    if (client.state !== 'idle') return client.step();
     client.served = 0;
+    if (client.state !== 'idle') return client.step();
     const go = this.#go;
     this.#go = undefined;
     go?.();

@@ -1,6 +1,6 @@
 /**
- * The objects of one simulated client: the production parts of runtime/objects, wired as views.ts does it,
- * without promises. Watched: what they find is told to all, and rare events are marked.
+ * The objects of one simulated client: the parts of a production `Views`, driven without promises. Watched: what
+ * they find is told to all, and rare events are marked.
  */
 
 import type { LogClient } from '../../../runtime/log/log-client.ts';
@@ -8,19 +8,16 @@ import type { Position } from '../../../runtime/log/log-entry.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
 import type { Completion } from '../../../runtime/log/settled.ts';
 import { CHECKPOINTS_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { RecordedHistory } from '../../../runtime/objects/base/object-state.ts';
 import type {
   PlaybackListener,
   RecordOutcome,
 } from '../../../runtime/objects/base/playback-listener.ts';
-import { Outbox } from '../../../runtime/objects/changes/outbox.ts';
-import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpoint-requests.ts';
-import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
-import { Compaction } from '../../../runtime/objects/checkpoints/compaction.ts';
-import { growthOf } from '../../../runtime/objects/checkpoints/growth.ts';
-import { Holds } from '../../../runtime/objects/playback/holds.ts';
+import type { Outbox } from '../../../runtime/objects/changes/outbox.ts';
+import type { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
+import type { Compaction } from '../../../runtime/objects/checkpoints/compaction.ts';
+import type { Holds } from '../../../runtime/objects/playback/holds.ts';
 import { Playback } from '../../../runtime/objects/playback/playback.ts';
-import { Precedence } from '../../../runtime/objects/playback/precedence.ts';
+import type { Precedence } from '../../../runtime/objects/playback/precedence.ts';
 import { isTrimmedError } from '../../../runtime/objects/records/entry-loader.ts';
 import {
   decodeBatch,
@@ -28,9 +25,10 @@ import {
   type ObjectId,
   RecordKind,
 } from '../../../runtime/objects/records/record.ts';
-import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';
+import type { Views } from '../../../runtime/objects/views.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
+import { BareLink } from '../bare-link.ts';
 import type { CommonFindings } from './common-findings.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
 
@@ -60,11 +58,7 @@ const decoder = new TextDecoder();
 export class ObjectHost {
   readonly client: LogClient;
   readonly playback: Playback;
-  readonly outbox: Outbox;
-  readonly checkpointer: Checkpointer;
-  readonly compaction: Compaction;
-  readonly holds: Holds;
-  readonly precedence: Precedence;
+  readonly parts: Views;
   readonly views = new Map<ObjectId, ListView>();
   /** It has written the mark of a checkpoint, and not its record. */
   isBetweenMarkAndRecord = false;
@@ -77,37 +71,16 @@ export class ObjectHost {
     this.client = client;
     this.#options = options;
     this.#watch();
-    this.holds = new Holds(client.memory.views, thread);
-    this.playback = new Playback(client, this.#listener());
-    this.precedence = new Precedence(client, this.playback);
-    this.checkpointer = new Checkpointer({
-      client,
-      playback: this.playback,
-      objects: () => OBJECTS,
-      hosted: (object) => this.views.get(object),
-      detached: (object) =>
-        knowsAll ? new ListView(object, this.#watcher('')) : new RecordedHistory(),
-      recorded: () => new RecordedHistory(),
-      mayRefer: (object) => object === OBJECTS[0],
-      lowestHold: () => this.holds.lowestOfAll(client.memory.threads),
-      trims: options.compactAt > 0,
-      thread,
-    });
-    const requests = new CheckpointRequests(client, this.playback.loader, false);
-    this.compaction = new Compaction(client, this.checkpointer, requests, options.compactAt);
-    this.outbox = new Outbox({
-      client,
-      holds: this.holds,
-      precedence: this.precedence,
-      playback: this.playback,
-      room: this.checkpointer.room,
-      // Each step is an event of its own.
-      straight: { isQuiet: false, isFree: () => false, append: () => undefined },
-      compaction: this.compaction,
-      growthOf: (records) => growthOf(records, () => undefined),
-      session: new OwnSession(client.memory.views, thread, client.incarnation),
-    });
-    this.#watchPlayback();
+    const parts = new BareLink(client, thread).views(options.compactAt);
+    this.parts = parts;
+    this.playback = parts.playback;
+    // Every client begins with the names, as if it had played them.
+    for (const object of OBJECTS) {
+      const named = { name: `${object}`, type: 'list', refers: object === OBJECTS[0] };
+      Reflect.get(parts.directory, 'apply').call(parts.directory, named, { position: 0 });
+    }
+    if (knowsAll) parts.hosted.detached = (object) => new ListView(object, this.#watcher(''));
+    this.#watchPlayback(parts.listener);
     for (const object of options.hosted) {
       const view = new ListView(object, this.#watcher('checkpoint jumped over'));
       this.views.set(object, view);
@@ -179,24 +152,6 @@ export class ObjectHost {
     return views;
   }
 
-  #listener(): PlaybackListener {
-    const { findings, client } = this.#options;
-    return {
-      played: (batch, outcomes) => {
-        findings.decided(this.playback.position - 1, outcomes);
-        this.look();
-        if (batch.writer === client.incarnation) this.outbox.played(batch, outcomes);
-      },
-      marked: (mark, writer, at) => this.checkpointer.marked(mark, writer, at),
-      checkpointed: (index) => {
-        findings.told(index);
-        this.compaction.checkpointed(index);
-      },
-      mayJump: () => this.holds.isEmpty,
-      *farBehind() {},
-    };
-  }
-
   #watcher(restored: string): ListWatcher {
     const { findings, mark } = this.#options;
     return {
@@ -251,9 +206,19 @@ export class ObjectHost {
     };
   }
 
-  #watchPlayback(): void {
+  #watchPlayback(listener: PlaybackListener): void {
     const { judge } = this.playback;
     const { findings, mark } = this.#options;
+    const { played, checkpointed } = listener;
+    listener.played = (batch, outcomes) => {
+      findings.decided(this.playback.position - 1, outcomes);
+      this.look();
+      played(batch, outcomes);
+    };
+    listener.checkpointed = (index) => {
+      findings.told(index);
+      checkpointed(index);
+    };
     replace(this.playback, 'tryPlayOwn', (tryPlayOwn) => (batch, position) => {
       const outcomes = tryPlayOwn(batch, position) as readonly RecordOutcome[] | undefined;
       if (outcomes !== undefined) findings.decided(Number(position), outcomes);

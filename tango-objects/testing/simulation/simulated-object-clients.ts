@@ -126,7 +126,7 @@ export class SimulatedObjectClients {
       const text = `client=${i}, underWay=${this.#underWay[i]}, busy=${this.#log.clients[i].busy}`;
       assert(this.#underWay[i] === 0, `every call ends: ${text}`);
       assert(this.#log.clients[i].busy === 0, `every operation ends: ${text}`);
-      assert(this.#options.hosts[i].holds.isEmpty, `nothing is held in the end: client=${i}`);
+      assert(this.#options.hosts[i].parts.holds.isEmpty, `nothing is held in the end: client=${i}`);
     }
   }
 
@@ -166,7 +166,7 @@ export class SimulatedObjectClients {
     const run = (): Procedure<Body> => this.#body(host, conflicts);
     this.#log.run(client, run, (outcome) => {
       if (outcome.kind === 'failed') {
-        host.precedence.end();
+        host.parts.precedence.end();
         this.#checkError(outcome, false);
         this.#end(logged, 'fail');
         return then(outcome);
@@ -180,9 +180,9 @@ export class SimulatedObjectClients {
         if (isAborted && snapshot < host.client.memory.sequencer.trimMark()) {
           this.#world.mark('trim passed a stale snapshot');
         }
-        if (held) host.holds.release(snapshot);
-        if (ended.kind === 'done' && !isAborted) host.precedence.hasWon();
-        host.precedence.end();
+        if (held) host.parts.holds.release(snapshot);
+        if (ended.kind === 'done' && !isAborted) host.parts.precedence.hasWon();
+        host.parts.precedence.end();
         then(ended);
       });
     });
@@ -236,12 +236,12 @@ export class SimulatedObjectClients {
       case 'checkpoint':
         // Another thread may take the right over, and trim.
         return random.chance(0.5)
-          ? run(host.checkpointer.checkpoint())
-          : run(host.checkpointer.cover(), true);
+          ? run(host.parts.checkpointer.checkpoint())
+          : run(host.parts.checkpointer.cover(), true);
       case 'forget':
-        return run(host.checkpointer.forget(random.below(tail + 2)));
+        return run(host.parts.checkpointer.forget(random.below(tail + 2)));
       case 'compact':
-        return run(host.compaction.run(random.chance(0.1)), true);
+        return run(host.parts.compaction.run(random.chance(0.1)), true);
       case 'open':
         return run(host.open(random.pick(OBJECTS), random.chance(0.5)));
       case 'history':
@@ -267,7 +267,7 @@ export class SimulatedObjectClients {
   /** See Transactions: a snapshot, then reads and changes; here others may go on meanwhile. */
   *#body(host: ObjectHost, conflicts: number): Procedure<Body> {
     const random = this.#random;
-    const { client, playback, precedence, holds } = host;
+    const { client, playback, precedence, holds } = host.parts;
     if (conflicts > 0) precedence.hasLost(conflicts, random.pick(OBJECTS));
     if (precedence.isOthers) yield* precedence.makeWay();
     const isStale = random.chance(0.3);
@@ -319,7 +319,7 @@ export class SimulatedObjectClients {
       then(outcome);
     };
     this.#log.act(client, () => {
-      host.outbox.submit(record, asks, {
+      host.parts.outbox.submit(record, asks, {
         done: (value) => ended({ kind: 'done', value }),
         failed: (error) => {
           if (!(error instanceof TangoError)) throw error;
@@ -328,7 +328,7 @@ export class SimulatedObjectClients {
           ended(position === undefined ? failed : { ...failed, position });
         },
       });
-      if (host.compaction.isDue()) host.client.run(host.compaction.run(), IGNORED);
+      if (host.parts.compaction.isDue()) host.client.run(host.parts.compaction.run(), IGNORED);
     });
   }
 
