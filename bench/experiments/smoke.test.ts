@@ -224,7 +224,7 @@ async function runQuickly(experiment: Experiment): Promise<ExperimentRun> {
   return within(EXPERIMENT_MS_MAX, `the experiment ${experiment.name}`, run);
 }
 
-/** With the largest value of each sweep: a further point opens a log to run the same code, unless it is 0. */
+/** With the largest value of each sweep: other points run the same code, except at 0. */
 function narrowed(experiment: Experiment): Experiment {
   const parameters = Object.entries(experiment.parameters).map(([name, { quick, full }]) => {
     const isSweep = SWEPT.has(name) && Array.isArray(quick) && !quick.includes(0);

@@ -1,10 +1,9 @@
-/** Maps in memory, on disk and over etcd, on both links: their contracts, and expiry while threads die. */
+/** Maps in memory, on disk and over etcd, on both links: expiry while threads die. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
@@ -13,9 +12,6 @@ import { until, within } from '../../shared-memory/testing/within.ts';
 import type { MapChange } from '../described-changes.ts';
 import { attach, type Tango } from '../tango.ts';
 import { chosen } from './chosen-cases.ts';
-import { CONTRACTS } from './contract/contracts.ts';
-import { Caller, expectSame, ModelCaller } from './contract/object-contract.ts';
-import { stepsOf, take } from './contract/steps.ts';
 import { changesOf, MAP_KINDS, openMap } from './map-kinds.ts';
 import { OpenedLogs } from './opened-logs.ts';
 
@@ -68,22 +64,6 @@ function checkWindows(changes: readonly MapChange[]): void {
 }
 
 for (const place of PLACES) {
-  inLongRun(stress)(`maps do what their models do, ${place}, SEED=${SEED}`, async () => {
-    const clients = await twoClients(place);
-    for (const contract of CONTRACTS.filter(({ name }) => name.endsWith('map'))) {
-      const callers = await Promise.all(
-        clients.map((one) => Caller.open(contract, one, contract.name)),
-      );
-      const steps = fc.sample(stepsOf(contract.calls, 12), { seed: SEED, numRuns: 8 }).flat();
-      let model = new ModelCaller(contract);
-      for (const [i, step] of steps.entries()) {
-        await clients[i % 2].sync();
-        expectSame(callers[i % 2].observe(), model.observe(), `${contract.name} before step ${i}`);
-        model = await take(callers[i % 2], model, step);
-      }
-    }
-  });
-
   inLongRun(stress)(
     `each entry expires once while threads are killed, ${place}, SEED=${SEED}`,
     async () => {

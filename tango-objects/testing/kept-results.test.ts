@@ -12,12 +12,13 @@ import { Pen } from '../../shared-memory/journal-pen.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
+import { chosen } from './chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from './opened-logs.ts';
 
 const ROUNDS = 5;
 const DEADLINE_MS = 10_000;
 
-const keptResults = suite('kept results');
+const keptResults = chosen(suite('kept results'));
 const logs = new OpenedLogs();
 const directory = mkdtempSync(join(tmpdir(), 'tangolog-results-'));
 

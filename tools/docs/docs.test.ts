@@ -8,7 +8,7 @@ import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
 const { PAGE, SUITES } = process.env;
-/** Each program starts a process and threads: `npm test` compiles the typed ones, and runs the README's first. */
+/** Each program starts a process: `npm test` compiles the typed ones, and runs the README's first. */
 const ALL_PAGES = IS_LONG || SUITES === '1' || PAGE !== undefined;
 
 const docs = suite('docs');

@@ -76,8 +76,9 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/cluster/etcd/etcd-client.ts',
   'runtime/cluster/etcd/etcd-options.ts',
   'runtime/cluster/etcd/grpc-connection.ts',
-  'runtime/cluster/etcd/waiters.ts',
   'actors/conditions.ts',
+  // Gives the event loop turns while it checks an open log.
+  'runtime/testing/simulation/log-scan.ts',
   // Give tests a cluster.
   'runtime/cluster/testing/certificates.ts',
   'runtime/cluster/testing/cluster-contract.ts',

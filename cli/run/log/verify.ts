@@ -1,6 +1,6 @@
 /**
- * What a run's threads were told must be in a part of the log to which no thread appends any more. The audit of
- * the log itself is in log-scan.ts. Every check throws a VerificationError at the first difference:
+ * What a run's threads were told must be in a part of the log to which no thread appends any more. The audit
+ * of the log itself is in log-scan.ts. Every check throws a VerificationError at the first difference:
  *
  *   ExpectedEntries   the acknowledged appends, one position each
  *   scanLog           a full scan yields exactly those, and says what each stream consists of

@@ -81,13 +81,13 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'a lock is told before its release is on disk',
     file: 'runtime/objects/views',
     edits: [['kept?.told(result) ?? result', 'result']],
-    seenBy: [RESULTS, /the release is on the disk/],
+    seenBy: [RESULTS, /the release is on the disk/, { CASE: 'next holder' }],
   },
   {
     what: 'until() tells what it has found before that is on disk',
     file: 'runtime/objects/views',
     edits: [['this.link.kept?.told(found) ?? found', 'found']],
-    seenBy: [RESULTS, /what was found is on the disk/],
+    seenBy: [RESULTS, /what was found is on the disk/, { CASE: 'until() ends' }],
   },
   {
     what: 'what is written after the end of a log counts as kept',

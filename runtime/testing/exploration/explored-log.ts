@@ -1,3 +1,8 @@
+/**
+ * The test log whose steps are taken in every order: it has no actors, its clients (paced-client.ts) serve
+ * their own requests, and it can go back to an earlier memory. Each content that a part of the memory ever
+ * had has a number, and a memory is a tuple of such numbers, so going back copies only what differs.
+ */
 import { LatestProjection } from '../../../actors/layout-store.ts';
 import {
   FLIGHTS_OFFSET,

@@ -1,3 +1,4 @@
+/** What a memory holds, decoded: as much as the invariants are about. */
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
 import { heldAt, knownPositions } from '../simulation/log-scan.ts';

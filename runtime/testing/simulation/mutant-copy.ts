@@ -109,7 +109,7 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
   }, original);
 }
 
-/** Runs a test of the copy in `folder`, or until it fails with `enough`. `status` is null if it was killed. */
+/** Runs a test of the copy in `folder`. Kills it once it has failed and printed `enough`. */
 async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegExp) {
   const CASE = typeof words === 'string' ? words : undefined;
   // Some cases are in the long run alone. What a killed test leaves goes with the copy.

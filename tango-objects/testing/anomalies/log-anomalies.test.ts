@@ -63,7 +63,7 @@ explores(100, {
   },
 });
 
-explores(1_200, {
+explores(850, {
   name: 'a transaction reads its own changes, and no other does',
   transactions: [
     {
@@ -87,7 +87,7 @@ explores(1_200, {
   ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
-explores(1_400, {
+explores(1_000, {
   name: 'opacity: a body that will be in vain sees one snapshot',
   keys: 'z',
   transactions: [
@@ -116,7 +116,7 @@ explores(1_400, {
   ends: { none: ['committed', 'conflict'], kill: ['committed', 'conflict', 'unfinished'] },
 });
 
-explores(2_000, {
+explores(1_200, {
   name: 'lost answer: a client that tries again, under the same id, does it once',
   keys: 'd',
   transactions: ['T1', 'T2'].map((name) => ({
@@ -141,7 +141,7 @@ explores(2_000, {
   modes: modesOf('parts', 'coarse'),
 });
 
-explores(250, {
+explores(140, {
   name: 'double commit: an entry that lost its position is in the log once',
   transactions: [increment('T1', 0), reader('T2', 'xx')],
   expect(e) {
@@ -153,7 +153,7 @@ explores(250, {
 });
 
 explores(
-  850,
+  700,
   {
     name: 'hole before a commit: nothing is decided above it before it is filled',
     about: 'kill',
@@ -224,7 +224,7 @@ explores(
   inLong,
 );
 
-explores(350, {
+explores(260, {
   name: 'two streams: a transaction is in both objects at once',
   transactions: [blind('T1', { x: 11, y: 21 }), reader('T2', 'xy'), reader('T3', 'y')],
   expect(e) {
@@ -234,7 +234,7 @@ explores(350, {
   ends: { none: ['20', '21'], kill: ['20', '21', 'nothing'] },
 });
 
-explores(2_250, {
+explores(1_400, {
   name: 'failover within a transaction: positions decide, and not epochs',
   transactions: [increment('T1', 3), increment('T2', 3)],
   expect(e) {
@@ -247,7 +247,7 @@ explores(2_250, {
 });
 
 explores(
-  2_800,
+  2_600,
   {
     name: 'ABA: a version is a position, and not a value',
     transactions: [

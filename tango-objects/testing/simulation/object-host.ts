@@ -1,6 +1,6 @@
 /**
- * The objects of one simulated client: the parts of a production `Views`, driven without promises. Watched: what
- * they find is told to all, and rare events are marked.
+ * The objects of one simulated client: the parts of a production `Views`, driven without promises. Watched:
+ * what they find is told to all, and rare events are marked.
  */
 
 import type { LogClient } from '../../../runtime/log/log-client.ts';
@@ -12,12 +12,7 @@ import type {
   PlaybackListener,
   RecordOutcome,
 } from '../../../runtime/objects/base/playback-listener.ts';
-import type { Outbox } from '../../../runtime/objects/changes/outbox.ts';
-import type { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
-import type { Compaction } from '../../../runtime/objects/checkpoints/compaction.ts';
-import type { Holds } from '../../../runtime/objects/playback/holds.ts';
 import { Playback } from '../../../runtime/objects/playback/playback.ts';
-import type { Precedence } from '../../../runtime/objects/playback/precedence.ts';
 import { isTrimmedError } from '../../../runtime/objects/records/entry-loader.ts';
 import {
   decodeBatch,
@@ -27,6 +22,7 @@ import {
 } from '../../../runtime/objects/records/record.ts';
 import type { Views } from '../../../runtime/objects/views.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
+import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { BareLink } from '../bare-link.ts';
 import type { CommonFindings } from './common-findings.ts';
@@ -177,6 +173,12 @@ export class ObjectHost {
     replace(views, 'offer', (offer) => (thread, at, position) => {
       if (Number(position) >= 0) mark('state given to another checkpointer');
       return offer(thread, at, position);
+    });
+    replace(client.lanes, 'append', (append) => (payload, ...rest) => {
+      const position = append(payload, ...rest) as Position;
+      if (position === DECLINED) return position;
+      this.#options.acknowledged(position, decoder.decode(payload as Uint8Array));
+      return position;
     });
     replace(client, 'append', (append) => (payload, streams, urgent, completion, kind) => {
       const bytes = Uint8Array.from(payload as Uint8Array);

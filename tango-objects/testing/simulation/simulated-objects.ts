@@ -224,7 +224,8 @@ class Seed {
         this.#world.mark('too full to be restored');
         break;
       }
-      if (isFull) log.end(log.run(this.#owner, () => this.#hosts[this.#owner].parts.compaction.run()));
+      if (isFull)
+        log.end(log.run(this.#owner, () => this.#hosts[this.#owner].parts.compaction.run()));
     }
     if (log.map().sequencer !== NO_SEQUENCER) return;
     log.ran(this.#owner, (client) => changeAsAsked(client, { sequencer: 'replace' }));
