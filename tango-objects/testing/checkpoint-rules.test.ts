@@ -277,6 +277,20 @@ rules('a large record that has aborted needs no parts', async () => {
   await agreeOn(11, all);
 });
 
+rules('a view past the mark learns from the record ahead what has aborted', async () => {
+  const { tango, writer } = await world();
+  const onlyB = await (await logs.attach(tango)).counter('b');
+  const before = writer.write(updateOf(A, 1, 'x'));
+  const large = commitOf(before, readOf(A, 'x'), updateOf(A, 1, 'y'));
+  const at = writer.writeNaming(large, writer.writeParts(large));
+  assert.is(onlyB.value, 0);
+  const covered = writer.write(commitOf(at, readOf(A, 'y'), updateOf(B, 1)));
+  writer.writeCheckpoint({ covered, limit: at, limitBefore: 0, aborted: [[at, 0]] }, []);
+  writer.trim(at);
+  forgetVerdicts(tango);
+  assert.is(onlyB.value, 1);
+});
+
 rules('the limit of a checkpoint holds on behind the mark of the next one', async () => {
   const all = await world();
   const { tango, keeper, writer, eager } = all;

@@ -330,6 +330,12 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [CHECKPOINTS, 'needs no parts'],
   },
   {
+    what: 'a view that meets a trim gives up unless it can jump',
+    file: PLAYBACK,
+    edits: [['trimmed === caughtUpAt', 'gateway === undefined || trimmed === caughtUpAt']],
+    seenBy: [CHECKPOINTS, 'from the record ahead'],
+  },
+  {
     what: 'the parts of a large record are changes of their own',
     file: PLAYBACK,
     edits: [

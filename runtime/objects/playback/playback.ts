@@ -131,10 +131,11 @@ export class Playback {
         } catch (error) {
           if (!isTrimmedError(error)) throw error;
           if ((yield* this.#jump(this.#most)) || (yield* this.#passTrimmed(limit))) continue;
+          // Once more: the checkpoints that were just read may say that what is trimmed has aborted.
           // A process that was cut off learns of a trim before it has the checkpoint, which is above it.
           const trimmed = memory.sequencer.trimMark();
-          if (gateway === undefined || trimmed === caughtUpAt) throw error;
-          yield* gateway.sync();
+          if (trimmed === caughtUpAt) throw error;
+          if (gateway !== undefined) yield* gateway.sync();
           caughtUpAt = trimmed;
         }
       }
