@@ -4,7 +4,6 @@ import { DIRECTORY_ID } from './base/checkpoint-index.ts';
 import { inBody, type ObjectBinding, type ObjectPlayer } from './base/object-binding.ts';
 import { checkName, keeperName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
-import type { Participant } from './base/trials.ts';
 import { CallLine } from './changes/call-line.ts';
 import { Outbox } from './changes/outbox.ts';
 import { PlainChanges } from './changes/plain-changes.ts';
@@ -14,7 +13,7 @@ import { Transactions } from './changes/transactions.ts';
 import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
-import { growthOf, type Trialled } from './checkpoints/growth.ts';
+import { growthOf } from './checkpoints/growth.ts';
 import { Directory } from './hosting/directory.ts';
 import { allObjects, HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
@@ -74,7 +73,6 @@ export class Views {
   readonly #digests: ViewDigests;
   readonly hosted: HostedObjects;
   readonly #references: ReferenceReader;
-  readonly #participants = new Map<ObjectId, Participant>();
 
   constructor({ link, gate, compactAt, types }: ViewsOptions) {
     const { client } = link;
@@ -258,7 +256,7 @@ export class Views {
     host: (player: ObjectPlayer) => void,
   ): ObjectBinding => {
     /** From bind() on, which an object calls when it is made. */
-    let participant = undefined as unknown as Participant;
+    let participant = undefined as unknown as ObjectPlayer;
     let kept = this.link.keptFor(durabilityIn(options));
     const told = <T>(result: Promise<T>): Promise<T> => kept?.told(result) ?? result;
     return {
@@ -267,11 +265,7 @@ export class Views {
       options,
       sessions: this.sessions,
       time: this.#time,
-      bind: (player, one) => {
-        participant = one;
-        this.#participants.set(id, one);
-        host(player);
-      },
+      bind: (player) => host((participant = player)),
       read: (key) => {
         const { current } = this.transactions;
         if (current === undefined) return this.#catchUp();
@@ -326,7 +320,6 @@ export class Views {
   #dropped(object: ObjectId, name: string): void {
     this.client.memory.views.raiseDrops(this.directory.drops);
     this.hosted.dropped(object, name);
-    this.#participants.delete(object);
   }
 
   readonly learnDrops = (): void => {
@@ -367,11 +360,8 @@ export class Views {
   };
 
   /** undefined while a body runs, since the views then contain its own changes. */
-  #trialled(object: ObjectId): Trialled | undefined {
-    const player = this.hosted.healthy(object);
-    const participant = this.#participants.get(object);
-    if (player === undefined || participant === undefined) return undefined;
-    return this.transactions.current === undefined ? { player, participant } : undefined;
+  #trialled(object: ObjectId): ObjectPlayer | undefined {
+    return this.transactions.current === undefined ? this.hosted.healthy(object) : undefined;
   }
 
   readonly run = <T>(procedure: Procedure<T>): Promise<T> =>

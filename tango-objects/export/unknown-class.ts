@@ -29,8 +29,8 @@ abstract class OpaqueObject extends ReplicatedObject {
 
   constructor(binding: ObjectBinding) {
     const state = (): Uint8Array => this.#state;
-    const bind: ObjectBinding['bind'] = (player, participant) => {
-      binding.bind({ ...player, state, freeze: () => ({ pieces: [state()] }) }, participant);
+    const bind: ObjectBinding['bind'] = (player) => {
+      binding.bind({ ...player, state, freeze: () => ({ pieces: [state()] }) });
     };
     super({ ...binding, bind });
   }

@@ -59,7 +59,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'of many reads the whole object counts as none',
     file: READ_SET,
-    edits: [['read === undefined || keys.length', 'keys.length']],
+    edits: [['read.has(undefined) || keys.length', 'keys.length']],
     seenBy: [RECORDS],
   },
   {

@@ -1,12 +1,8 @@
 /** States of many elements are encoded and restored while the thread, and the objects, go on. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { detachedObject } from '../../runtime/objects/base/detached-binding.ts';
 import {
-  type DetachedObject,
-  detachedObject,
-} from '../../runtime/objects/base/detached-binding.ts';
-import {
-  decodeSlice,
   encodeFrozen,
   joinedPieces,
   lowestOfState,
@@ -16,7 +12,7 @@ import {
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { RecordKind, type Update } from '../../runtime/objects/records/record.ts';
-import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
+import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { IS_LONG, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../tango.ts';
 import { OpenedLogs } from './opened-logs.ts';
@@ -351,7 +347,7 @@ large('a view that was restored goes back to its beginning where a history begin
     const update = { kind: RecordKind.UPDATE, object: 5, keys: [], ...operation } as const;
     return [update, { position: by, index: 0, update: 0, from: by }];
   });
-  const sum = (): DetachedObject<Sum> => detachedObject(Sum, 5, 'sum');
+  const sum = () => detachedObject(Sum, 5, 'sum');
   const known = sum();
   for (const [update, at] of changes.slice(0, 2)) known.player.apply(update, at);
   // Of a thread that did not know the class, nor the checkpoint of one that did.
@@ -431,7 +427,7 @@ function readInPieces(state: Uint8Array, bytes: number): unknown[] {
   const reader = new StateReader();
   const found: unknown[] = [];
   for (let at = 0; at < state.length; at += bytes) {
-    for (const slice of reader.read(state.subarray(at, at + bytes))) found.push(decodeSlice(slice));
+    for (const slice of reader.read(state.subarray(at, at + bytes))) found.push(decodeValue(slice));
   }
   reader.checkEnd();
   return found;

@@ -4,6 +4,7 @@
  * client appends can be met by entries just before it and just after it.
  */
 
+import { crc32 } from 'node:zlib';
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Position, StreamId } from '../../runtime/log/log-entry.ts';
@@ -11,10 +12,10 @@ import { type Completion, Settled } from '../../runtime/log/settled.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
-  encodeIndex,
+  encodingIndex,
   type Section,
 } from '../../runtime/objects/base/checkpoint-index.ts';
-import { digestOf, encodeState } from '../../runtime/objects/base/object-state.ts';
+import { encodeState, joinedPieces } from '../../runtime/objects/base/object-state.ts';
 import {
   type BatchRecord,
   type Commit,
@@ -99,9 +100,12 @@ export class ScriptedTango extends Tango {
       const bytes = encodeState(state, 'a state', lowest === undefined ? [] : [{ from: lowest }]);
       const parts = [this.writePart(bytes)];
       const refers = lowest !== undefined && { lowest };
-      return { object, bytes: bytes.length, digest: digestOf(bytes), ...refers, parts };
+      return { object, bytes: bytes.length, digest: crc32(bytes), ...refers, parts };
     });
-    const record = { kind: RecordKind.CHECKPOINT, index: encodeIndex({ ...index, sections }) };
+    const record = {
+      kind: RecordKind.CHECKPOINT,
+      index: joinedPieces(encodingIndex({ ...index, sections })),
+    };
     return this.#append([record], [CHECKPOINTS_ID]);
   }
 

@@ -13,7 +13,6 @@ import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';
 import { SHAPED } from '../values/value-format.ts';
 import type { KnownVerdicts } from './checkpoint-table.ts';
-import { joinedPieces } from './object-state.ts';
 
 /** Streams from here on belong to objects; an application should use lower ones. */
 export const DIRECTORY_ID: ObjectId = 2 ** 30;
@@ -41,10 +40,6 @@ const WHAT = 'the index of a checkpoint';
 /** How many properties come before the sections: those of KnownVerdicts. */
 const VERDICTS = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
-
-export function encodeIndex(index: CheckpointIndex): Uint8Array {
-  return joinedPieces(encodingIndex(index));
-}
 
 /** The index as an encoded value, in pieces: each section is a step, and there may be one for each object. */
 export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {

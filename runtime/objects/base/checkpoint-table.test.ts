@@ -1,4 +1,5 @@
 /** What the checkpoints in the log say, compared with a look at each of them. */
+
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -8,8 +9,9 @@ import type { EntryLoader } from '../records/entry-loader.ts';
 import type { LogClient } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 import { encodeValue } from '../values/value-codec.ts';
-import { type CheckpointIndex, decodeVerdicts, encodeIndex } from './checkpoint-index.ts';
+import { type CheckpointIndex, decodeVerdicts, encodingIndex } from './checkpoint-index.ts';
 import { CheckpointTable, type PlacedVerdicts } from './checkpoint-table.ts';
+import { joinedPieces } from './object-state.ts';
 
 const table = suite('checkpoint-table');
 const SPAN = 400;
@@ -194,7 +196,7 @@ const anyIndex: fc.Arbitrary<CheckpointIndex> = fc.record({
 table('an index that is written in steps has the bytes of the value', () => {
   fc.assert(
     fc.property(anyIndex, (index) => {
-      const bytes = encodeIndex(index);
+      const bytes = joinedPieces(encodingIndex(index));
       assert.equal(Buffer.from(bytes), Buffer.from(encodeValue(index, 'it')));
       const { sections: _, ...verdicts } = index;
       assert.equal(decodeVerdicts(bytes, 0), verdicts);

@@ -1,5 +1,7 @@
 /** What the checkpoints in the log say about commits, sorted: there may be any number of them. */
+
 import type { Position } from '../records/log.ts';
+import { countOf } from '../values/count-of.ts';
 
 /** What a checkpoint record says about the entries in [limit, covered), which it does not replace. */
 export interface KnownVerdicts {
@@ -107,16 +109,4 @@ function hasAborted({ aborted }: KnownVerdicts, position: Position, index: numbe
     if (aborted[i][1] === index) return true;
   }
   return false;
-}
-
-/** How many elements at the beginning of `list` are as asked for; none of the others is. */
-function countOf<T>(list: readonly T[], isWanted: (element: T) => boolean): number {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isWanted(list[middle])) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -4,8 +4,6 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { type NewObject, newObject, type ObjectType } from './object-type.ts';
 
-export type DetachedObject<O> = NewObject<O>;
-
 /** An object at its beginning. Changing it fails with ERR_UNSUPPORTED. Throws ERR_INVALID_ARGUMENT. */
 export function detachedObject<O>(
   type: ObjectType<O>,
@@ -13,7 +11,7 @@ export function detachedObject<O>(
   name: string,
   options?: unknown,
   updateAt: (at: LogReference) => Update | undefined = () => undefined,
-): DetachedObject<O> {
+): NewObject<O> {
   const refuse = (): never => {
     const text = `this view is read-only: object=${name}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { object: name });

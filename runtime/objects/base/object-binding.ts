@@ -10,8 +10,8 @@ import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
 import type { Participant } from './trials.ts';
 
-/** The view of an object, as playback sees it. */
-export interface ObjectPlayer extends Player {
+/** The view of an object, for playback and for transactions. */
+export interface ObjectPlayer extends Player, Participant {
   freeze(): FrozenBytes;
   /** Why the view can no longer be trusted; undefined: it can. */
   failure(): TangoError | undefined;
@@ -34,7 +34,7 @@ export interface ObjectBinding {
   /** undefined in history, where nothing falls due. */
   readonly time: ObjectTime | undefined;
   /** Hands over the object's view: only the binding may change it. */
-  bind(player: ObjectPlayer, participant: Participant): void;
+  bind(player: ObjectPlayer): void;
   /** Called before a read. `key`: what the read depends on; undefined: the whole object. */
   read(key: unknown): void;
   /** Whether the body of a transaction runs, be it of another log: it cannot wait, and failures end it. */

@@ -128,13 +128,9 @@ function historyIn(state: Uint8Array): [before: Uint8Array | undefined, changes:
 
 function slicesIn(state: Uint8Array): unknown[] {
   const reader = new StateReader();
-  const slices = Array.from(reader.read(state), decodeSlice);
+  const slices = Array.from(reader.read(state), (slice) => decodeValue(slice));
   reader.checkEnd();
   return slices;
-}
-
-export function decodeSlice(bytes: Uint8Array): unknown {
-  return decodeValue(bytes);
 }
 
 /** Takes the bytes of a state as they arrive, and returns its slices. */
@@ -216,11 +212,6 @@ export class RecordedHistory {
 /** The digest of a state that says nothing about the view: it was copied from the log, not asked for. */
 export const NO_DIGEST = -1;
 
-/** Equal views have equal digests. */
-export function digestOf(state: Uint8Array): number {
-  return isInSlices(state) ? crc32(state) : NO_DIGEST;
-}
-
 /** A state that is written into a checkpoint. */
 export class EncodedState {
   readonly pieces: Uint8Array[] = [];
@@ -235,6 +226,7 @@ export class EncodedState {
     this.#crc = crc32(piece, this.#crc);
   }
 
+  /** Equal views have equal digests. */
   get digest(): number {
     return isInSlices(this.pieces[0]) ? this.#crc : NO_DIGEST;
   }

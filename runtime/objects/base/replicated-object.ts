@@ -11,7 +11,6 @@ import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
 import { inBody, type ObjectBinding } from './object-binding.ts';
 import {
-  decodeSlice,
   encodeFrozen,
   encodeState,
   type FrozenBytes,
@@ -42,35 +41,30 @@ export abstract class ReplicatedObject<Operation = unknown> {
   constructor(binding: ObjectBinding) {
     this.#binding = binding;
     this.name = binding.name;
-    binding.bind(
-      {
-        writer: undefined,
-        apply: this.#play,
-        state: () => this.#state(),
-        restore: (state) => this.#restoreAll(state),
-        freeze: () => this.#frozen(),
-        restoring: () => this.#restoring(),
-        references: () => this.references?.() ?? [],
-        frozenReferences: () => this.#frozenReferences(),
-        relocated: (update, at) => this.#relocated(update, at),
-        failure: () => this.#failure,
-        fail: (error) => {
-          this.#failure ??= error;
-        },
-        drop: (error) => {
-          // Goes back to the state before its first change, which takes no room.
-          if (this.#first !== undefined) this.#restoreAll(this.#first);
-          this.#failure = error;
-        },
+    binding.bind({
+      writer: undefined,
+      apply: this.#play,
+      state: () => this.#state(),
+      restore: (state) => this.#restoreAll(state),
+      freeze: () => this.#frozen(),
+      restoring: () => this.#restoring(),
+      references: () => this.references?.() ?? [],
+      frozenReferences: () => this.#frozenReferences(),
+      relocated: (update, at) => this.#relocated(update, at),
+      failure: () => this.#failure,
+      fail: (error) => {
+        this.#failure ??= error;
       },
-      {
-        id: binding.id,
-        begin: () => this.#begin(),
-        make: (update) => this.#play(update, new TrialContext(update), true),
-        hasEffect: this.#hasEffect,
-        checkDropped: () => this.#checkDropped(),
+      drop: (error) => {
+        // Goes back to the state before its first change, which takes no room.
+        if (this.#first !== undefined) this.#restoreAll(this.#first);
+        this.#failure = error;
       },
-    );
+      id: binding.id,
+      begin: () => this.#begin(),
+      make: (update) => this.#play(update, new TrialContext(update), true),
+      hasEffect: this.#hasEffect,
+    });
   }
 
   /**
@@ -262,14 +256,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
-    if (this.#failure !== undefined) this.#checkDropped();
+    if (this.#failure?.code === 'ERR_DROPPED') throw this.#failure;
     this.check(operation);
     const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
     return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
-  }
-
-  #checkDropped(): void {
-    if (this.#failure?.code === 'ERR_DROPPED') throw this.#failure;
   }
 
   #relocated({ bytes, start, end }: Update, at: LogReference): Update | undefined {
@@ -389,7 +379,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       }
     };
     return {
-      take: (slice) => tried(() => restoring.take(decodeSlice(slice))),
+      take: (slice) => tried(() => restoring.take(decodeValue(slice))),
       end: () => {
         this.#keepFirst();
         tried(() => restoring.end());

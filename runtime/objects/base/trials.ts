@@ -7,7 +7,6 @@
  */
 import { ON_TRIAL } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
-import { added, NO_ELEMENTS } from '../values/short-list.ts';
 import type { ApplyContext } from './player.ts';
 
 /** An operation, as the log has it. */
@@ -38,8 +37,6 @@ export interface Participant {
   make(update: Update): unknown;
   /** False: it would leave the view as it is now. `operation`: that of the update, if it is at hand. */
   hasEffect(update: Update, operation?: unknown): boolean;
-  /** Throws ERR_DROPPED if the object was dropped, as far as this thread knows. */
-  checkDropped(): void;
 }
 
 interface Trial {
@@ -51,7 +48,7 @@ interface Trial {
 
 export class Trials {
   /** The uppermost of each object that has any. */
-  #tops: Trial[] = NO_ELEMENTS;
+  #tops: Trial[] = [];
 
   has(participant: Participant): boolean {
     return this.#indexOf(participant) >= 0;
@@ -62,7 +59,7 @@ export class Trials {
     const i = this.#indexOf(participant);
     if (i < 0) {
       const undo = participant.begin();
-      this.#tops = added(this.#tops, { participant, undo, part, below: undefined });
+      this.#tops.push({ participant, undo, part, below: undefined });
     } else {
       const below = this.#tops[i];
       if (below.part < part && below.undo.keep !== undefined) {
@@ -108,9 +105,7 @@ export class Trials {
   }
 
   takeAllBack(): void {
-    const tops = this.#tops;
-    this.#tops = NO_ELEMENTS;
-    for (const top of tops) {
+    for (const top of this.#tops) {
       for (let trial: Trial | undefined = top; trial !== undefined; trial = trial.below)
         trial.undo();
     }
@@ -124,10 +119,7 @@ export class Trials {
   }
 
   #indexOf(participant: Participant): number {
-    for (let i = 0; i < this.#tops.length; i++) {
-      if (this.#tops[i].participant === participant) return i;
-    }
-    return -1;
+    return this.#tops.findIndex((top) => top.participant === participant);
   }
 }
 

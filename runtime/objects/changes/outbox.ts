@@ -17,7 +17,6 @@ import type { Room } from '../checkpoints/room.ts';
 import { type CallSteps, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
-import { ChangeSizes } from '../records/change-sizes.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
 import { type LogClient, type Position, Settled } from '../records/log.ts';
 import {
@@ -58,7 +57,7 @@ interface Sent extends RecordBatch {
 }
 
 export class Outbox {
-  readonly sizes: ChangeSizes;
+  readonly bytesMax: number;
   /** Of this thread: each call is made under its present term. */
   readonly session: OutboxWorld['session'];
   readonly #client: LogClient;
@@ -76,9 +75,8 @@ export class Outbox {
   constructor(world: OutboxWorld) {
     this.#world = world;
     this.#client = world.client;
-    const { entryBytesMax } = world.client.memory.sizes;
-    this.sizes = new ChangeSizes(entryBytesMax, world.room.partBytes);
-    this.#waiting = new ChangeQueue(entryBytesMax);
+    this.bytesMax = world.room.changeBytesMax;
+    this.#waiting = new ChangeQueue(world.client.memory.sizes.entryBytesMax);
     this.#appender = new RecordAppender(world.client);
     this.session = world.session;
   }
@@ -168,8 +166,9 @@ export class Outbox {
     index = 0,
   ): Change {
     const bytes = recordBytes(record);
-    this.sizes.check(bytes);
-    return { record, bytes, asksOutcome, completion, index, term };
+    if (bytes <= this.bytesMax) return { record, bytes, asksOutcome, completion, index, term };
+    const text = `a change may have at most ${this.bytesMax} bytes: bytes=${bytes}`;
+    throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
   }
 
   /** Sends what waits. If an entry is under way, the rest follows it. Does not block. */
@@ -305,11 +304,10 @@ export class Outbox {
   /** Throws ERR_LOG_FULL without room; the log itself reports any other problem. */
   *#admit({ changes, bytes, isLarge, streams }: Parcel): CallSteps<Admission> {
     const { client, room, compaction, growthOf } = this.#world;
-    const inParts = isLarge ? room.ofParts(bytes) : 0;
-    const inEntry = room.ofEntry(isLarge ? this.sizes.ofNames(bytes) : bytes, streams.length);
+    const needed = room[isLarge ? 'ofLarge' : 'ofEntry'](bytes, streams.length);
     const growth = (): number => growthOf(changes.map(({ record }) => record));
     try {
-      return yield* ran(client, compaction.admit({ bytes: inParts + inEntry, isLarge, growth }));
+      return yield* ran(client, compaction.admit({ bytes: needed, isLarge, growth }));
     } catch (error) {
       if (isFull(error)) throw error;
       return 'usual';

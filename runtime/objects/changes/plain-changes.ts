@@ -5,8 +5,8 @@
  */
 
 import { TangoError } from '../../../actors/tango-error.ts';
+import type { ObjectPlayer } from '../base/object-binding.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import type { Participant } from '../base/trials.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
@@ -27,7 +27,7 @@ export interface ChangeContext extends ThreadContext {
 }
 
 export interface PlainChange {
-  readonly participant: Participant;
+  readonly participant: ObjectPlayer;
   readonly update: Update;
   readonly asksResult: boolean;
   /** That of the thread's session; undefined: the present one. */
@@ -159,14 +159,15 @@ export class PlainChanges {
   }
 
   /** apply() may change its own view and nothing else: it runs in every thread, and possibly again. */
-  #check(participant: Participant): void {
+  #check(participant: ObjectPlayer): void {
     const { gate, playback, learnDrops } = this.#world;
     gate.check();
     if (playback.isApplying) {
       throw new TangoError('ERR_UNSUPPORTED', 'apply() must not change an object through the log');
     }
     learnDrops();
-    participant.checkDropped();
+    const failure = participant.failure();
+    if (failure?.code === 'ERR_DROPPED') throw failure;
   }
 
   /** Whether the change seems to have no effect, as far as that is known without waiting for anything. */

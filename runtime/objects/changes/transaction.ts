@@ -7,6 +7,7 @@ import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { type Participant, Trials } from '../base/trials.ts';
 import type { Durability, Position } from '../records/log.ts';
+import { ReadKeys, WALKED_MAX } from '../records/read-set.ts';
 import {
   type Commit,
   type ObjectId,
@@ -16,14 +17,13 @@ import {
   type Update,
 } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
-import { added, NO_ELEMENTS } from '../values/short-list.ts';
 
 /** Above every index, and unlike Infinity a small integer, which needs no memory of its own. */
 const NO_EFFECT = 2 ** 30 - 1;
 const FIRST_ONLY = [0];
 
-/** Up to this many reads, a linear search is faster than a set. */
-const WALKED_MAX = 8;
+/** Replaced by a list of one: pushing to an empty array allocates room for seventeen. */
+const NO_ELEMENTS: never[] = [];
 
 export class Transaction {
   readonly snapshot: Position;
@@ -32,8 +32,7 @@ export class Transaction {
   #reads: Read[] = NO_ELEMENTS;
   /** Of some object, not of its keys alone. */
   #readsWhole = false;
-  /** The reads by object, once there are many. */
-  #byObject: Map<ObjectId, Set<ObjectKey | undefined>> | undefined;
+  #byObject: ReadKeys | undefined;
   /** They take some 270 bytes each until the body ends. To pack them would take a third of its time. */
   #changes: Update[] = NO_ELEMENTS;
   /** The object of each change. */
@@ -126,7 +125,7 @@ export class Transaction {
 
   /** A part of the body begins, which may be taken back by itself. */
   beginPart(): void {
-    this.#parts = added(this.#parts, this.#changes.length);
+    this.#parts = [...this.#parts, this.#changes.length];
   }
 
   /** The innermost part has ended, and is kept or taken back. What it has read stays read. */
@@ -170,18 +169,9 @@ export class Transaction {
 
   #isRead(object: ObjectId, key: ObjectKey | undefined): boolean {
     const reads = this.#reads;
-    if (reads.length < WALKED_MAX) {
-      for (let i = 0; i < reads.length; i++) {
-        if (reads[i].object === object && reads[i].key === key) return true;
-      }
-      return false;
-    }
-    this.#byObject ??= byObject(this.#reads);
-    const keys = this.#byObject.get(object);
-    if (keys === undefined) this.#byObject.set(object, new Set([key]));
-    else if (keys.has(key)) return true;
-    else keys.add(key);
-    return false;
+    if (reads.length >= WALKED_MAX)
+      return !(this.#byObject ??= new ReadKeys(reads)).add(object, key);
+    return reads.some((one) => one.object === object && one.key === key);
   }
 
   #add(participant: Participant, update: Update, hasEffect: boolean): void {
@@ -247,14 +237,4 @@ export class Transaction {
       if (this.#owners[index] === participant) trials.make(participant, one, part);
     }
   }
-}
-
-function byObject(reads: readonly Read[]): Map<ObjectId, Set<ObjectKey | undefined>> {
-  const all = new Map<ObjectId, Set<ObjectKey | undefined>>();
-  for (const { object, key } of reads) {
-    const keys = all.get(object);
-    if (keys === undefined) all.set(object, new Set([key]));
-    else keys.add(key);
-  }
-  return all;
 }

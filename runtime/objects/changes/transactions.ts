@@ -20,7 +20,6 @@ import {
   Settled,
   type StreamId,
 } from '../records/log.ts';
-import { lowestReference } from '../records/log-reference.ts';
 import { type Commit, streamOf } from '../records/record.ts';
 import { ANY_TERM } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
@@ -97,15 +96,15 @@ export class Transactions {
     const result = new Promise<T>((done) => {
       gate.check();
       const checked = checkTransact(body, options);
-      let context: AsyncResource | undefined;
-      const inContext = (): T =>
-        context === undefined ? body() : context.runInAsyncScope<undefined, T>(body);
+      const tried = this.#tryAtOnce(body, checked);
+      if ('result' in tried && this.#kept === undefined) return done(tried.result);
       const caller = { done, failed: (error: unknown) => done(gate.failed(error)) };
-      const told = link.client.memory.sizes.isKept ? this.#afterDisk<T>(caller) : caller;
-      const tried = this.#tryAtOnce(inContext, checked);
+      const told = this.#afterDisk<T>(caller);
       if ('error' in tried) return told.failed(tried.error);
       if ('result' in tried) return told.done(tried.result);
       if (tried.outcome === undefined) this.#checkCall();
+      let context: AsyncResource | undefined;
+      const inContext = (): T => (context ? context.runInAsyncScope<undefined, T>(body) : body());
       line.call(this.#steps(inContext, checked, tried), told);
       // Later, or again, the body runs within some other call.
       if (line.first !== undefined) context = new AsyncResource('TangoTransaction');
@@ -196,17 +195,6 @@ export class Transactions {
     return attempt;
   }
 
-  #sent(record: Commit, term: number): Settled<RecordOutcome | undefined> {
-    const { outbox } = this.#world;
-    const outcome = new Settled<RecordOutcome | undefined>();
-    try {
-      outbox.submit(record, record.reads.length > 0, outcome, term);
-    } catch (error) {
-      outcome.failed(error);
-    }
-    return outcome;
-  }
-
   /**
    * No other call of this thread is under way meanwhile. `term`: as of the call, however late it runs.
    */
@@ -216,7 +204,7 @@ export class Transactions {
     begun: Begun<T>,
     term = this.#world.outbox.session.term,
   ): CallSteps<T> {
-    const { holds, precedence } = this.#world;
+    const { holds, outbox, precedence } = this.#world;
     let { isLost, attempt: first, outcome: awaited } = begun;
     let conflicts = isLost ? 1 : 0;
     try {
@@ -232,7 +220,8 @@ export class Transactions {
         const { result, record, snapshot } = attempt;
         if (record === undefined) return result;
         try {
-          const outcome = awaited ?? this.#sent(record, term);
+          const outcome = awaited ?? new Settled();
+          if (awaited === undefined) outbox.submit(record, record.reads.length > 0, outcome, term);
           awaited = undefined;
           if (!outcome.isSettled()) yield outcome;
           if (outcome.take()?.committed !== false) {
@@ -354,7 +343,7 @@ export class Transactions {
     const { client, holds, outbox, playback } = this.#world;
     const snapshot = playback.position;
     const isStale = stale && (client.gateway !== undefined || !client.isTail(snapshot));
-    const transaction = new Transaction(snapshot, outbox.sizes.bytesMax, isStale);
+    const transaction = new Transaction(snapshot, outbox.bytesMax, isStale);
     if (this.clock !== undefined) transaction.beganAt = this.clock();
     // BEFORE the body runs: what decides its commit must not be trimmed meanwhile.
     holds.hold(snapshot);
@@ -396,7 +385,7 @@ export class Transactions {
     const { players, position } = this.#world.playback;
     let lowest: number = position;
     for (const player of players.values()) {
-      lowest = Math.min(lowest, lowestReference(player.references?.()));
+      for (const { from } of player.references?.() ?? []) lowest = Math.min(lowest, from);
     }
     return lowest;
   }

@@ -1,6 +1,5 @@
 /** How much larger changes would make the states of objects, found out on trial before they are appended. */
-import type { Player } from '../base/player.ts';
-import type { Participant } from '../base/trials.ts';
+import type { ObjectPlayer } from '../base/object-binding.ts';
 import {
   isDrop,
   type ObjectId,
@@ -13,15 +12,10 @@ import {
 /** A drop frees more than it takes, though not at once. */
 const DROPPED_BYTES = 1024;
 
-export interface Trialled {
-  readonly player: Player;
-  readonly participant: Participant;
-}
-
 /** In bytes; below 0: smaller. Changes that cannot be tried count with their own length. */
 export function growthOf(
   records: readonly ObjectRecord[],
-  find: (object: ObjectId) => Trialled | undefined,
+  find: (object: ObjectId) => ObjectPlayer | undefined,
 ): number {
   const byObject = new Map<ObjectId, Update[]>();
   for (const record of records) {
@@ -35,19 +29,19 @@ export function growthOf(
   for (const [object, updates] of byObject) {
     const trialled = find(object);
     const bytes = updates.reduce((sum, update) => sum + recordBytes(update), 0);
-    if (updates.some(isDrop)) growth -= DROPPED_BYTES + (trialled?.player.state().length ?? 0);
+    if (updates.some(isDrop)) growth -= DROPPED_BYTES + (trialled?.state().length ?? 0);
     else growth += (trialled && tryOut(trialled, updates)) ?? bytes;
   }
   return growth;
 }
 
 /** Makes the changes in the view, and takes them back. undefined: the object cannot take them. */
-function tryOut({ player, participant }: Trialled, updates: readonly Update[]): number | undefined {
+function tryOut(player: ObjectPlayer, updates: readonly Update[]): number | undefined {
   try {
     const before = player.state().length;
-    const undo = participant.begin();
+    const undo = player.begin();
     try {
-      for (const update of updates) participant.make(update);
+      for (const update of updates) player.make(update);
       return player.state().length - before;
     } finally {
       undo();

@@ -5,11 +5,13 @@
  * without it, so it is for what they do not know: chunks that other threads have leased, changes that those
  * append meanwhile, and parts of a checkpoint whose writer has died.
  */
+
 import { TangoError } from '../../../actors/tango-error.ts';
 import { ENTRY_ALIGNMENT, entryFootprint } from '../../../shared-memory/entry-layout.ts';
 import { alignUp } from '../../../shared-memory/words.ts';
 import { type LogClient, type Position, type Procedure, pause } from '../records/log.ts';
-import { PART_OVERHEAD_BYTES } from '../records/record.ts';
+import { BATCH_HEADER_BYTES, PART_OVERHEAD_BYTES } from '../records/record.ts';
+import { CHANGE_BYTES_MAX } from '../values/value-limits.ts';
 import { ENTRIES_PER_CHUNK, ENTRY_BYTES, RecordAppender } from './record-appender.ts';
 
 /** Storage units reclaim trimmed memory in the background: how long to wait for that. */
@@ -19,6 +21,8 @@ const RECLAIM_PAUSE_MS = 1;
 const CHUNKS_USED_IN_PART = 2;
 /** What a part takes in the record that names it. */
 const POSITION_BYTES = 8;
+/** An entry whose record names parts, without their positions. */
+const LARGE_BYTES = BATCH_HEADER_BYTES + 1 + 8 + 4 + 4;
 /** What an object takes in a checkpoint beside its state: the last part, and a section in the index. */
 export const OBJECT_BYTES = ENTRY_BYTES + PART_OVERHEAD_BYTES + 96;
 
@@ -31,6 +35,7 @@ export class Room {
   /** The part of the memory that only checkpoints, and changes that free memory, may use. */
   readonly headroom: number;
   readonly reserve: number;
+  readonly changeBytesMax: number;
   readonly #client: LogClient;
   readonly #chunkBytes: number;
   /** What an entry with one part takes in memory. */
@@ -50,6 +55,12 @@ export class Room {
     this.reserve = reserve * bytesPerChunk * chains;
     this.bytes = (chunks.count - reserve) * bytesPerChunk * chains;
     this.headroom = chunks.headroomBytes * chains;
+    const { entryBytesMax } = memory.sizes;
+    const inParts = Math.floor((entryBytesMax - LARGE_BYTES) / POSITION_BYTES) * this.partBytes;
+    this.changeBytesMax = Math.max(
+      entryBytesMax - BATCH_HEADER_BYTES,
+      Math.min(CHANGE_BYTES_MAX, inParts),
+    );
   }
 
   /** What is free now, or once everything below `trimmedTo` is trimmed. Below 0: the reserve is in use. */
@@ -106,6 +117,12 @@ export class Room {
   /** What a record, or a state, takes if it is in parts. */
   ofParts(bytes: number): number {
     return Math.ceil(bytes / this.partBytes) * this.#partFootprint;
+  }
+
+  /** What a change in parts takes, with the entry that names them. */
+  ofLarge(bytes: number, streams: number): number {
+    const names = LARGE_BYTES + POSITION_BYTES * Math.ceil(bytes / this.partBytes);
+    return this.ofParts(bytes) + this.ofEntry(names, streams);
   }
 
   /** What an entry takes, including what is lost at the end of a chunk. */

@@ -116,8 +116,8 @@ export class HostedObjects {
   }
 
   /** The view of a hosted object; undefined: it has none, or none that can be trusted. */
-  healthy(object: ObjectId): Player | undefined {
-    const player = this.#world.playback.players.get(object);
+  healthy(object: ObjectId): ObjectPlayer | undefined {
+    const player = this.#world.playback.players.get(object) as ObjectPlayer | undefined;
     const hosted = this.#hosted.get(object)?.player;
     return hosted?.failure() === undefined ? player : undefined;
   }

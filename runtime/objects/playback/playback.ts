@@ -38,7 +38,7 @@ import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
 import { type Aborted, bytesKept, NOTHING } from './recent-entries.ts';
-import { StateRestorer } from './state-restorer.ts';
+import { readStates } from './state-restorer.ts';
 import { hasMany, isLong, isWorthStates, ObjectStreams, positionsOf } from './stream-positions.ts';
 
 /** Between two looks whether the pass under way has ended. */
@@ -52,7 +52,6 @@ export class Playback {
   readonly #client: LogClient;
   readonly loader: EntryLoader;
   readonly judge: Judge;
-  readonly #restorer: StateRestorer;
   readonly players = new Map<ObjectId, Player>();
   readonly #streams = new ObjectStreams();
   readonly #listener: PlaybackListener;
@@ -76,7 +75,6 @@ export class Playback {
     this.#listener = listener;
     this.loader = new EntryLoader(client);
     this.judge = new Judge(client, this.loader);
-    this.#restorer = new StateRestorer(client, this.loader, (body) => this.#foreign(body));
   }
 
   /** Runs `body`, which changes views on trial and takes that back. */
@@ -378,7 +376,9 @@ export class Playback {
       if (found === undefined || found.covered <= this.position) return false;
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
-        const restore = yield* this.#restorer.readAll(this.players, sections);
+        const foreign = (body: () => void) => this.#foreign(body);
+        const reading = { loader: this.loader, turns: new Turns(this.#client.context), foreign };
+        const restore = yield* readStates(reading, this.players, sections);
         // All of them or none: what is read here may be trimmed before the last one is.
         this.#foreign(() => restore((object) => this.#changing(object)));
         this.position = found.covered;

@@ -29,13 +29,6 @@ export function isSamePlace(a: LogReference, b: LogReference): boolean {
   return a.position === b.position && a.index === b.index && a.update === b.update;
 }
 
-/** Infinity: there are none. */
-export function lowestReference(references: Iterable<LogReference> | undefined): Position {
-  let lowest = Number.POSITIVE_INFINITY;
-  for (const { from } of references ?? []) if (from < lowest) lowest = from;
-  return lowest;
-}
-
 /** How much is kept of where changes are, in numbers: enough for some GB of the log. */
 const KNOWN_MAX = 2 ** 21;
 /** What an entry takes beside its signposts. */

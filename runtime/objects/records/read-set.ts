@@ -13,12 +13,11 @@ import {
 } from './record.ts';
 
 /** Up to this many reads, a linear search is faster than a lookup. */
-const WALKED_MAX = 8;
+export const WALKED_MAX = 8;
 
 export class ReadSet {
   readonly #reads: readonly Read[];
-  /** undefined: the whole object was read. */
-  #byObject: Map<ObjectId, Set<ObjectKey> | undefined> | undefined;
+  #byObject: ReadKeys | undefined;
   #streams: Set<StreamId> | undefined;
 
   constructor(reads: readonly Read[]) {
@@ -56,20 +55,24 @@ export class ReadSet {
   }
 
   #isListed({ object, keys }: Update): boolean {
-    this.#byObject ??= listed(this.#reads);
-    if (!this.#byObject.has(object)) return false;
-    const read = this.#byObject.get(object);
-    return read === undefined || keys.length === 0 || keys.some((key) => read.has(key));
+    const read = (this.#byObject ??= new ReadKeys(this.#reads)).get(object);
+    if (read === undefined) return false;
+    return read.has(undefined) || keys.length === 0 || keys.some((key) => read.has(key));
   }
 }
 
-function listed(reads: readonly Read[]): Map<ObjectId, Set<ObjectKey> | undefined> {
-  const byObject = new Map<ObjectId, Set<ObjectKey> | undefined>();
-  for (const { object, key } of reads) {
-    const known = byObject.get(object);
-    if (key === undefined) byObject.set(object, undefined);
-    else if (known !== undefined) known.add(key);
-    else if (!byObject.has(object)) byObject.set(object, new Set([key]));
+/** Reads by object, for when there are many. */
+export class ReadKeys extends Map<ObjectId, Set<ObjectKey | undefined>> {
+  constructor(reads: readonly Read[]) {
+    super();
+    for (const { object, key } of reads) this.add(object, key);
   }
-  return byObject;
+
+  /** False: it was there already. */
+  add(object: ObjectId, key: ObjectKey | undefined): boolean {
+    const keys = this.get(object) ?? new Set();
+    const { size } = keys;
+    if (size === 0) this.set(object, keys);
+    return keys.add(key).size > size;
+  }
 }

@@ -1,6 +1,13 @@
 /** Passes over records without decoding them. Everything here throws ERR_CORRUPT. */
 import type { Position } from './log.ts';
-import { BATCH_HEADER_BYTES, decodeUpdate, RecordKind, readObject, type Update } from './record.ts';
+import {
+  BATCH_HEADER_BYTES,
+  RecordKind,
+  readObject,
+  readRecord,
+  readUpdate,
+  type Update,
+} from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
 /** Reads the payload of an entry from its first record on. */
@@ -21,7 +28,7 @@ export function updateAt(from: RecordReader, update: number): Update {
   for (; update > 0; update--) skipUpdate(from);
   const start = from.at;
   skipUpdate(from);
-  return decodeUpdate(from.bytes.subarray(start, from.at), from.position);
+  return readUpdate(RecordReader.copying(from.bytes.subarray(start, from.at), from.position));
 }
 
 export function skipRecord(from: RecordReader): void {
@@ -31,31 +38,17 @@ export function skipRecord(from: RecordReader): void {
 /** Goes to the updates in a record, and returns how many there are; if none, to the end of the record. */
 export function skipToUpdates(from: RecordReader): number {
   const kind = from.byte();
-  switch (kind) {
-    case RecordKind.UPDATE:
-      return 1;
-    case RecordKind.COMMIT:
-      from.long();
-      for (let reads = from.listLength(); reads > 0; reads--) {
-        readObject(from);
-        from.key();
-      }
-      return from.listLength();
-    case RecordKind.LARGE:
-      from.long();
-      from.word();
-      for (let parts = from.listLength(); parts > 0; parts--) from.long();
-      return 0;
-    case RecordKind.MARK:
-      from.long();
-      return 0;
-    case RecordKind.PART:
-    case RecordKind.CHECKPOINT:
-      from.skipCounted();
-      return 0;
-    default:
-      throw from.corrupt('record');
+  if (kind === RecordKind.UPDATE) return 1;
+  if (kind !== RecordKind.COMMIT) {
+    readRecord(from, kind);
+    return 0;
   }
+  from.long();
+  for (let reads = from.listLength(); reads > 0; reads--) {
+    readObject(from);
+    from.key();
+  }
+  return from.listLength();
 }
 
 export function skipUpdate(from: RecordReader): void {

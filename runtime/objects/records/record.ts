@@ -172,11 +172,6 @@ export function decodeRecord(bytes: Uint8Array, position: Position): BatchRecord
   return record;
 }
 
-/** One update, in bytes of its own or of a record: they may be used again. Throws ERR_CORRUPT. */
-export function decodeUpdate(bytes: Uint8Array, position: Position): Update {
-  return readUpdate(RecordReader.copying(bytes, position));
-}
-
 /** How many bytes the record adds to an entry. */
 export function recordBytes(record: BatchRecord): number {
   switch (record.kind) {
@@ -222,8 +217,7 @@ export function readBatch(from: RecordReader): RecordBatch {
   return { writer, number, records, bytes: from.end - start };
 }
 
-function readRecord(from: RecordReader): BatchRecord {
-  const kind = from.byte();
+export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord {
   switch (kind) {
     case RecordKind.UPDATE:
       return readUpdate(from);
@@ -259,7 +253,7 @@ function readCommit(from: RecordReader): Commit {
   return { kind: RecordKind.COMMIT, snapshot, reads, updates };
 }
 
-function readUpdate(from: RecordReader): Update {
+export function readUpdate(from: RecordReader): Update {
   const head = from.at;
   const object = readObject(from);
   const count = from.listLength();

@@ -7,6 +7,7 @@
  *   updates                              update · update · update · update
  *                                        ▲                 ▲
  */
+import { countOf } from '../values/count-of.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import { corruptPart, joined } from './large-record.ts';
 import type { Position, Procedure } from './log.ts';
@@ -80,7 +81,7 @@ export class Signposts {
   tryRead(loader: EntryLoader, index: number, update: number): Update | Position | undefined {
     const updates = this.#updates.get(index);
     const { items, bytes } = updates ?? this.#records;
-    const i = lastUpTo(items, updates === undefined ? index : update);
+    const i = countOf(items, (item) => item <= (updates === undefined ? index : update)) - 1;
     const loaded = this.#tryLoad(loader, bytes[i], bytes[i + 1]);
     if (typeof loaded === 'number') return loaded;
     const from = RecordReader.over(loaded, this.#entries[0]);
@@ -91,7 +92,7 @@ export class Signposts {
   /** The bytes [start, end), valid until the next call. */
   #tryLoad(loader: EntryLoader, start: number, end: number): Uint8Array | Position {
     let whole: Uint8Array | undefined;
-    for (let at = start, i = lastUpTo(this.#starts, start); ; i++) {
+    for (let at = start, i = countOf(this.#starts, (one) => one <= start) - 1; ; i++) {
       const position = this.#entries[i];
       const skipped = this.#overhead - this.#starts[i];
       const bytes = loader.tryLoadBytes(position, at + skipped, end + skipped);
@@ -104,17 +105,6 @@ export class Signposts {
       if (at === end) return whole;
     }
   }
-}
-
-/** The index of the last of these ascending numbers that is not above `most`. */
-function lastUpTo(numbers: readonly number[], most: number): number {
-  let low = 0;
-  for (let high = numbers.length; high - low > 1; ) {
-    const middle = (low + high) >>> 1;
-    if (numbers[middle] <= most) low = middle;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Along all records in the payload of an entry. Throws ERR_CORRUPT. */

@@ -59,7 +59,6 @@ export function decodeFirst(bytes: Uint8Array, count: number): object {
   return decoder.decodeFirst(source, count);
 }
 
-const PRIMITIVES: ReadonlySet<string> = new Set(['string', 'number', 'boolean', 'bigint']);
 /** Checking a longer array would take as long as decoding it. */
 const FLAT_MAX = 64;
 
@@ -72,15 +71,12 @@ export function flatCopy(value: unknown): unknown {
   if (Object.getPrototypeOf(value) !== Array.prototype || value.length > FLAT_MAX) return undefined;
   // FIRST: each getter is read once.
   const copy = value.slice();
-  for (let i = 0; i < copy.length; i++) {
-    const one = copy[i];
-    // Asked here as well: a call for each element costs more than the copy.
-    if (typeof one !== 'string' && typeof one !== 'number' && !isPrimitive(one)) return undefined;
-  }
+  for (let i = 0; i < copy.length; i++) if (!isPrimitive(copy[i])) return undefined;
   return copy;
 }
 
 /** undefined does not count: it may be a hole. */
 function isPrimitive(value: unknown): boolean {
-  return value === null || PRIMITIVES.has(typeof value);
+  const type = typeof value;
+  return type === 'number' || type === 'string' || type === 'boolean' || value === null;
 }

@@ -5,7 +5,6 @@
 
 import { crc32 } from 'node:zlib';
 import {
-  decodeSlice,
   encodeFrozen,
   type FrozenBytes,
   joinedPieces,
@@ -67,7 +66,7 @@ export class ListView implements Player {
   restoring(): { take(slice: Uint8Array): void; end(): void } {
     const { take, end } = this.#restoring();
     return {
-      take: (slice) => take(decodeSlice(slice)),
+      take: (slice) => take(decodeValue(slice)),
       end: () => {
         end();
         this.#watcher.restored(this);
