@@ -27,11 +27,8 @@ const passing: Pass = (memory, from, to) => memory.nextOf(WANTED, from, to);
 
 /** Broken on purpose: what has been loaded counts, whatever the tail is by now. */
 const believing: Pass = (memory, from, to) => {
-  const { tail } = memory;
-  memory.tail = () => to;
-  const next = memory.nextOf(WANTED, from, to);
-  memory.tail = tail;
-  return next;
+  memory.knowsGrants = () => true;
+  return memory.nextOf(WANTED, from, to);
 };
 
 function grant(memory: SequencerMemory, owner: number, stream: number): number {
