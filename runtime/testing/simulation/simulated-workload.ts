@@ -11,7 +11,6 @@ import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { CreateWorld } from '../../../actors/testing/simulation/simulate-seeds.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { announce, leave } from '../../../shared-memory/testing/flights.ts';
 import { fillPosition, trimPrefix } from '../../log/chain.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -180,12 +179,11 @@ class Seed {
   /** A thread in flight on shared memory: seals and the reuse of trimmed memory wait for it. */
   #holdBack(): void {
     const { random } = this.#world;
-    const { threads } = this.#log.memory;
-    const { bystander } = this.#log;
+    const { flight } = this.#log.threads[this.#log.bystander];
     const begin = random.exponential(10);
-    this.#world.schedule(begin, () => announce(threads, bystander));
+    this.#world.schedule(begin, () => flight.enter());
     const end = begin + Math.min(random.exponential(50), HELD_BACK_MS_MAX);
-    this.#world.schedule(end, () => leave(threads, bystander));
+    this.#world.schedule(end, () => flight.leave());
   }
 
   /** Brings the log back to full strength, as the housekeeper does where there is one. */
