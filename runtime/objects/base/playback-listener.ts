@@ -4,16 +4,18 @@ import type { Position, Procedure } from '../records/log.ts';
 import type { Mark, RecordBatch } from '../records/record.ts';
 import type { CheckpointIndex } from './checkpoint-index.ts';
 
-/** What became of a record. */
-export interface RecordOutcome {
-  readonly committed: boolean;
-  /** For a change by itself: what apply() returned. */
-  readonly result: unknown;
-}
+/** What became of a record. A change by itself has what apply() returned as its only result. */
+export type RecordOutcome =
+  | { readonly committed: true; readonly results: readonly unknown[] }
+  | { readonly committed: false };
 
-export const COMMITTED: RecordOutcome = { committed: true, result: undefined };
-export const ABORTED: RecordOutcome = { committed: false, result: undefined };
-export const RETURNED_TRUE: RecordOutcome = { committed: true, result: true };
+export const COMMITTED: RecordOutcome = { committed: true, results: [] };
+export const ABORTED: RecordOutcome = { committed: false };
+export const RETURNED_TRUE: RecordOutcome = { committed: true, results: [true] };
+
+export function resultOf(outcome: RecordOutcome | undefined): unknown {
+  return outcome?.committed ? outcome.results[0] : undefined;
+}
 
 export interface PlaybackListener {
   /** An entry that was read from the log has been played. */

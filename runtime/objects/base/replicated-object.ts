@@ -1,4 +1,5 @@
 /** What every replicated object is made of: a view that apply() alone changes, in log order. */
+
 import { types } from 'node:util';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { trimmedError } from '../records/entry-loader.ts';
@@ -20,6 +21,7 @@ import {
   type Restoring,
   restoreState,
 } from './object-state.ts';
+import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
 
@@ -252,7 +254,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   async #changed<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
     const update = this.#updateOf(operation, keys);
-    return this.#result<R>((await this.#binding.change(update, true, term, operation))?.result);
+    return this.#result<R>(resultOf(await this.#binding.change(update, true, term, operation)));
   }
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {

@@ -6,7 +6,7 @@
 
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
-import type { RecordOutcome } from '../base/playback-listener.ts';
+import { type RecordOutcome, resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
@@ -118,10 +118,10 @@ export class PlainChanges {
         ? outbox.trySend(update, asksResult, update.end - update.start, term)
         : undefined;
     if (told === undefined || told instanceof Settled) {
-      return this.#settled(change, isIdle, told)?.result;
+      return resultOf(this.#settled(change, isIdle, told));
     }
     if (change.kept !== undefined) gate.runSync(link.awaitKept);
-    return asksResult ? told.result : undefined;
+    return asksResult ? resultOf(told) : undefined;
   }
 
   /** Blocks until the change has ended. `sent`: it is in the log already. */
@@ -203,7 +203,7 @@ export class PlainChanges {
     if (client.gateway !== undefined) yield* ran(client, client.gateway.sync());
     yield* caughtUp(client, playback);
     if (!participant.hasEffect(update) && !outbox.session.isOver(ownTerm)) {
-      return asksResult ? { committed: true, result: participant.make(update) } : undefined;
+      return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;
     }
     const outcome = new Settled<Outcome>();
     outbox.submit(update, asksResult, outcome, ownTerm);

@@ -330,7 +330,7 @@ export class Playback {
         const result = this.#apply(record, at, writer);
         // Most changes return one of these, and there may be thousands in a turn.
         if (result === undefined) return COMMITTED;
-        return result === true ? RETURNED_TRUE : { committed: true, result };
+        return result === true ? RETURNED_TRUE : { committed: true, results: [result] };
       }
       case RecordKind.COMMIT: {
         const { from = position, updates } = record;
