@@ -12,6 +12,7 @@ interface WebSession {
   readonly cookie?: { expires?: Date | string | null | undefined };
 }
 
+const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
 export class WebSessions<Session extends WebSession> {
@@ -59,7 +60,10 @@ export class WebSessions<Session extends WebSession> {
 
   /** Writes no data: that would undo what another request has saved, or revive a destroyed session. */
   touch(id: string, session: Session): Promise<void> {
-    return this.#change(id, this.#endOf(session), (ttlMs) => this.#map.touch(id, ttlMs));
+    const endsAt = this.#endOf(session);
+    this.#rounds.end(id);
+    if (isAsGood(this.#map.expiresAt(id) ?? 0, endsAt)) return Promise.resolve();
+    return this.#change(id, endsAt, (ttlMs) => this.#map.touch(id, ttlMs));
   }
 
   async destroy(id: string): Promise<void> {
@@ -86,4 +90,10 @@ export class WebSessions<Session extends WebSession> {
     const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
     return Number.isNaN(endsAt) ? Date.now() + this.#ttlMs : endsAt;
   }
+}
+
+/** A cookie ends on a whole second, so the many requests of one page need only one touch. */
+function isAsGood(kept: number, wanted: number): boolean {
+  const isSameSecond = Math.floor(kept / 1000) === Math.floor(wanted / 1000);
+  return isSameSecond && wanted - Date.now() >= MINUTE_MS;
 }

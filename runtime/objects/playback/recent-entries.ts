@@ -18,16 +18,16 @@ export const NOTHING: JudgedEntry = { records: [], aborted: NONE_ABORTED, bytes:
 
 /** Few: each garbage collection copies what is kept of young entries, and commits ask for the latest. */
 const ENTRIES = 256;
-/** Entries above the first size count as long. There are not many, and they may have this much in all. */
-const SHORT_BYTES_MAX = 4096;
-const LONG_BYTES_MAX = 64 * 1024;
+const BYTES_MAX = 32 * 1024;
+const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES;
 
 export class RecentEntries {
   /** Allocated at the first entry: many passes over the log play none. */
   #positions: Float64Array | undefined;
   readonly #entries: (JudgedEntry | undefined)[] = [];
-  /** Positions of long entries, ascending. */
-  #long: Position[] = [];
+  #bytes = 0;
+  /** Entries below it are gone. */
+  #oldest: Position = 0;
   /** From here up to where the pass is, there is no entry of the objects that it plays. */
   quietFrom: Position = Number.POSITIVE_INFINITY;
 
@@ -42,21 +42,19 @@ export class RecentEntries {
     const at = position % ENTRIES;
     this.#positions ??= new Float64Array(ENTRIES).fill(-1);
     this.#positions[at] = position;
+    this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
-    if (entry.bytes > SHORT_BYTES_MAX) this.#putLong(position, entry.bytes);
+    // The last one stays at any length: all commits that were under way with it are compared with it.
+    if (this.#bytes > BYTES_MAX && entry.bytes > SHORT_BYTES_MAX) this.#forgetBelow(position);
   }
 
-  /** Keeps the last one at any length: all commits that were under way with it are compared with it. */
-  #putLong(last: Position, bytes: number): void {
-    const kept = [last];
-    for (const position of this.#long.reverse()) {
-      const entry = this.get(position);
-      if (entry === undefined || position === last) continue;
-      bytes += entry.bytes;
-      if (bytes <= LONG_BYTES_MAX) kept.push(position);
-      else this.#entries[position % ENTRIES] = undefined;
+  #forgetBelow(last: Position): void {
+    this.#oldest = Math.max(this.#oldest, last - ENTRIES + 1);
+    while (this.#bytes > BYTES_MAX && this.#oldest < last) {
+      const at = this.#oldest++ % ENTRIES;
+      this.#bytes -= this.#entries[at]?.bytes ?? 0;
+      this.#entries[at] = undefined;
     }
-    this.#long = kept.reverse();
   }
 }
 
