@@ -17,7 +17,7 @@ import { LONG_BYTES } from './words.ts';
 export const Pen = { JOURNAL: 0, FREE: -1, DROPPED: -2, SYNC_FAILED: -3, REPLACED: -4 } as const;
 
 const [PEN, WANTED] = [0, 1];
-const [SEGMENT, SEGMENTS, END, WINDOW, COUNT] = [0, 1, 2, 8, 9];
+const [END, WINDOW, SEGMENT, SEGMENTS, COUNT] = [0, 6, 7, 8, 9];
 
 /** What the next batch follows. */
 export interface BatchEnd {
@@ -64,7 +64,7 @@ export class JournalPen {
   // Plain accesses: everything from here on needs the pen.
 
   get end(): BatchEnd {
-    const [offset, number, checksum, last, mark, trimMark] = this.#end.subarray(END);
+    const { 0: offset, 1: number, 2: checksum, 3: last, 4: mark, 5: trimMark } = this.#end;
     return { offset, number, checksum, last, mark, trimMark };
   }
 

@@ -70,6 +70,7 @@ export class DiskFolder implements JournalFolder {
 class DiskFile implements JournalFile {
   /** -1 once it is closed: the system may have given the number to another file. */
   #descriptor: number;
+  #link: string | undefined;
   readonly #system: SystemCalls;
 
   constructor(descriptor: number, system: SystemCalls) {
@@ -107,12 +108,15 @@ class DiskFile implements JournalFile {
   close(): void {
     const descriptor = this.#descriptor;
     this.#descriptor = -1;
+    this.#link = undefined;
     if (descriptor >= 0) this.#system.closeSync(descriptor);
   }
 
   path(): string | undefined {
     try {
-      return fs.readlinkSync(`/proc/self/fd/${this.#descriptor}`);
+      return fs.readlinkSync(
+        (this.#link ??= `${fs.realpathSync('/proc/self')}/fd/${this.#descriptor}`),
+      );
     } catch {
       return undefined;
     }

@@ -10,7 +10,8 @@ import { SHAPE_BYTES } from './store-shape.ts';
 
 /** That a store begins with: one to use, and one more. */
 export const SEGMENTS_MIN = 2;
-const SLICE_BYTES = 1024 * 1024;
+/** Linux caches a longer write in larger pages, and each later sync of one takes a tenth longer. */
+const SLICE_BYTES = 16 * 1024;
 
 export interface Segment {
   readonly index: number;

@@ -19,6 +19,8 @@ const LOOK_MS = 1;
 const SUCCESSOR_MS = 5;
 /** After a sync that took longer, no event loop is held up for the next one. */
 const OWN_SYNC_MS_MAX = 1;
+/** After so many lone results in a row, only one in so many waits for others to share its sync. */
+const LONE_MAX = 16;
 const MAY_BE_LOST = 'what was changed last may be lost';
 
 /** Ends once the disk has every position below `position`, however long it takes. Throws ERR_DISK_FAILED. */
@@ -101,8 +103,8 @@ export interface KeptThread {
   /** A request has begun. */
   kick(): void;
   readonly own: OwnStep | undefined;
-  /** Calls `task` once the event loop has served what is ready now. */
-  soon(task: () => void): void;
+  /** Calls `task` once the event loop has served what is ready now; `isAtOnce`: in this turn. */
+  soon(task: () => void, isAtOnce: boolean): void;
 }
 
 /** What this thread's callers are told, once the disk has what it depends on. */
@@ -113,6 +115,7 @@ export class KeptResults {
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
   #writesSoon = false;
+  #lone = 0;
 
   constructor(client: LogAccess, thread: KeptThread) {
     this.#client = client;
@@ -158,8 +161,10 @@ export class KeptResults {
     // A thread with several callers has better things to do than to wait for the disk.
     const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
     const isQuick = journalPen.isOffered && journalFigures[Figure.LAST_MS] < OWN_SYNC_MS_MAX;
+    this.#lone = isAlone ? this.#lone + 1 : 0;
     if (!isAlone || !isQuick) return this.ask();
-    if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk);
+    const isAtOnce = this.#lone > LONE_MAX && this.#lone % LONE_MAX !== 0;
+    if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk, isAtOnce);
     this.#writesSoon = true;
   }
 

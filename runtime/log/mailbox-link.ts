@@ -85,7 +85,9 @@ export class MailboxLink {
       this.kick();
     };
     this.#ownStep = options.ownStep?.(this.client);
-    const waiting = { kick: kickNow, own: this.#ownStep, soon: setImmediate };
+    const soon = (task: () => void, isAtOnce: boolean): void =>
+      isAtOnce ? this.atTurnEnd(task) : setImmediate(task);
+    const waiting = { kick: kickNow, own: this.#ownStep, soon };
     this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);

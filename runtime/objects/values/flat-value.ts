@@ -4,6 +4,7 @@
  */
 import { textOf } from './known-texts.ts';
 import {
+  ASCII_TEXT,
   DOUBLE,
   FALSE,
   INTEGER,
@@ -82,6 +83,10 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
     } else if (head === DOUBLE && at + 8 <= end) {
       values[i] = bytes.readDoubleLE(at);
       at += 8;
+    } else if (head === ASCII_TEXT && (bytes[at] & bytes[at + 1]) < 0x80) {
+      // Its count has one byte or two.
+      const characters = bytes[at] < 0x80 ? bytes[at++] : (bytes[at++] & 0x7f) | (bytes[at++] << 7);
+      values[i] = bytes.toString('latin1', at, (at += characters));
     } else if (head === TRUE || head === FALSE) values[i] = head === TRUE;
     else if (head === NULL) values[i] = null;
     else return undefined;
