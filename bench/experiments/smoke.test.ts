@@ -136,7 +136,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ],
   service: ['requests, cold', 'requests, warm'],
   ledgers: ['append', 'read'],
-  adapters: ['rate limit', 'session, read', 'session, changed'],
+  adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],
   redis: ['get', 'set', 'increment', 'job'],
   'corfu-store': ['multi-get', 'multi-get, reads', 'multi-put', 'multi-put, appends'],

@@ -1,126 +1,98 @@
-/** Hands requests to a middleware, without connections and router, whose cost would drown the rest. */
-import { IncomingMessage, ServerResponse } from 'node:http';
+/** An Express server with its browsers, and a profile of where their thread spends its time. */
+import { once } from 'node:events';
+import type { Profiler } from 'node:inspector';
+import { Session } from 'node:inspector/promises';
 import { createRequire } from 'node:module';
-import type { Socket } from 'node:net';
-import { setImmediate } from 'node:timers/promises';
+import { type AddressInfo, connect } from 'node:net';
 import { parentPort, threadId, workerData } from 'node:worker_threads';
-import type { RequestHandler } from 'express';
 import { store as limitStore } from '../../../adapters/express-rate-limit.ts';
 import { store as sessionStore } from '../../../adapters/express-session.ts';
-import { attach } from '../../../index.ts';
-import { type RoundClient, serveRounds } from '../../harness/round-threads.ts';
+import { attach, type Tango } from '../../../index.ts';
 
-export type Use = 'rate limit' | 'session, read' | 'session, changed';
-export type Layer = 'bare' | 'package' | 'adapter';
-
-export interface RequestOrder {
-  readonly use: Use;
-  readonly layer: Layer;
-  readonly requests: number;
-}
-
-interface Browser {
-  readonly socket: Pick<Socket, 'remoteAddress'>;
-  cookie: string;
-}
+export type Use = 'both' | 'sessions' | 'rate limit';
+export type Samples = Record<'adapter' | 'package' | 'collector' | 'other', number>;
 
 /** Of each thread; each has one request under way. */
 const BROWSERS = 16;
 const HOUR_MS = 3_600_000;
+const ROOT = new URL('../../../', import.meta.url).href;
 
 // They are no dependencies of the installed package.
 const require = createRequire(import.meta.url);
+const express: typeof import('express') = require('express');
 const { rateLimit }: typeof import('express-rate-limit') = require('express-rate-limit');
 const session: typeof import('express-session') = require('express-session');
 
-async function openClient(): Promise<RoundClient<RequestOrder>> {
-  const tango = await attach(workerData);
-  const hits = await tango.map('hits');
-  const sessions = await tango.map('sessions');
-  const middlewareOf = ({ use, layer }: RequestOrder): RequestHandler => {
-    if (layer === 'bare') return (_request, _response, next) => next();
-    if (use === 'rate limit') {
-      const store = layer === 'adapter' ? limitStore(hits) : IDLE_LIMITS;
-      return rateLimit({ windowMs: HOUR_MS, limit: 1e9, store, validate: { trustProxy: false } });
-    }
-    const store = layer === 'adapter' ? sessionStore(sessions) : new IdleSessions();
+/** Resolves to its port. */
+async function serve(tango: Tango, use: Use): Promise<number> {
+  const app = express().set('trust proxy', 1);
+  if (use !== 'sessions')
+    app.use(rateLimit({ limit: 1e9, store: limitStore(await tango.map('hits')) }));
+  if (use !== 'rate limit') {
+    const store = sessionStore(await tango.map('sessions'));
     const cookie = { maxAge: HOUR_MS };
-    return session({ secret: 'secret', resave: false, saveUninitialized: true, cookie, store });
-  };
-  const sites: Record<string, (requests: number) => Promise<number>> = {};
-  return {
-    run: (order) =>
-      (sites[order.use + order.layer] ??= siteOf(order.use, middlewareOf(order)))(order.requests),
-    [Symbol.asyncDispose]: () => tango.close(),
-  };
-}
-
-/** What is returned makes so many requests. */
-function siteOf(use: Use, middleware: RequestHandler): (requests: number) => Promise<number> {
-  const browsers = Array.from({ length: BROWSERS }, (_, i) => ({
-    socket: { remoteAddress: `127.0.${threadId % 256}.${i}` },
-    cookie: '',
-  }));
-  return async (requests) => {
-    let left = requests;
-    const browse = async (browser: Browser): Promise<void> => {
-      while (left-- > 0) {
-        await setImmediate();
-        await visit(use, middleware, browser);
-      }
-    };
-    await Promise.all(browsers.map(browse));
-    return requests;
-  };
-}
-
-function visit(use: Use, middleware: RequestHandler, browser: Browser): Promise<void> {
-  const request = Object.assign(new IncomingMessage(browser.socket as Socket), {
-    url: '/',
-    ip: browser.socket.remoteAddress,
-    headers: { cookie: browser.cookie },
-    session: undefined as { visits?: number } | undefined,
+    app.use(session({ secret: 'secret', resave: false, saveUninitialized: true, cookie, store }));
+  }
+  let visits = 0;
+  app.get('/', (request, response) => {
+    Object.assign(request.session ?? {}, { visit: ++visits });
+    response.send('hello!');
   });
-  const response = new ServerResponse(request);
-  return new Promise((resolve, reject) => {
-    response.end = () => {
-      if (!response.headersSent) response.writeHead(response.statusCode);
-      browser.cookie ||= String(response.getHeader('set-cookie') ?? '').split(';')[0];
-      resolve();
-      return response;
-    };
-    const next = (error?: Error): void => {
-      if (error) return reject(error);
-      const own = request.session;
-      if (own && use === 'session, changed') own.visits = (own.visits ?? 0) + 1;
-      response.end();
-    };
-    Reflect.apply(middleware, undefined, [request, response, next]);
+  const server = app.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+async function browse(port: number, browser: number, requests: number): Promise<void> {
+  const socket = connect(port, '127.0.0.1').setEncoding('latin1');
+  const head = `GET / HTTP/1.1\r\nhost: localhost\r\nx-forwarded-for: 10.0.${threadId % 256}.${browser}`;
+  for (let i = 0, cookie = ''; i < requests; i++) {
+    socket.write(`${head}\r\ncookie: ${cookie}\r\n\r\n`);
+    for (let answer = ''; !answer.endsWith('!'); ) {
+      answer += (await once(socket, 'data'))[0];
+      if (!answer.startsWith('HTTP/1.1 200')) throw new Error(`a request has failed: ${answer}`);
+      cookie ||= /Set-Cookie: ([^;]*)/.exec(answer)?.[1] ?? '';
+    }
+  }
+  socket.destroy();
+}
+
+/** undefined: the function counts for its caller. What Express and HTTP do for a package does not. */
+function ownerOf({
+  callFrame: { url, functionName },
+}: Profiler.ProfileNode): keyof Samples | undefined {
+  if (functionName === '(garbage collector)') return 'collector';
+  if (/node_modules\/express-(?:rate-limit|session)\//.test(url)) return 'package';
+  if (url === import.meta.url || /^node:(?:_http|net)|node_modules\/(?:express|router)\//.test(url))
+    return 'other';
+  return url.startsWith(ROOT) ? 'adapter' : undefined;
+}
+
+function samplesOf({ nodes }: Profiler.Profile): Samples {
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const samples = { adapter: 0, package: 0, collector: 0, other: 0 };
+  const add = (node: Profiler.ProfileNode, caller: keyof Samples): void => {
+    const owner = ownerOf(node) ?? caller;
+    samples[owner] += node.hitCount ?? 0;
+    for (const id of node.children ?? []) add(byId.get(id)!, owner);
+  };
+  add(nodes[0], 'other');
+  return samples;
+}
+
+/** Each message is a number of requests, and is answered with their samples. */
+async function main(): Promise<void> {
+  const port = await serve(await attach(workerData.handle), workerData.use);
+  const profiler = new Session();
+  profiler.connect();
+  await profiler.post('Profiler.enable');
+  parentPort!.on('message', async (requests: number) => {
+    await profiler.post('Profiler.start');
+    await Promise.all(
+      Array.from({ length: BROWSERS }, (_, i) => browse(port, i, requests / BROWSERS)),
+    );
+    parentPort!.postMessage(samplesOf((await profiler.post('Profiler.stop')).profile));
   });
 }
 
-const expires = new Date(Date.now() + HOUR_MS);
-
-const IDLE_LIMITS = {
-  increment: () => ({ totalHits: 1, resetTime: expires }),
-  decrement() {},
-  resetKey() {},
-};
-
-class IdleSessions extends session.Store {
-  get(
-    _id: string,
-    done: (error: null, found: import('express-session').SessionData) => void,
-  ): void {
-    done(null, { cookie: { originalMaxAge: HOUR_MS, expires } });
-  }
-  set(_id: string, _session: unknown, done: () => void): void {
-    done();
-  }
-  override touch(_id: string, _session: unknown, done: () => void): void {
-    done();
-  }
-  destroy(): void {}
-}
-
-void serveRounds(parentPort!, openClient);
+void main();

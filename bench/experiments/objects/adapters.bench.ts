@@ -1,75 +1,71 @@
 /**
- * What an adapter adds to a request, beside what the package around it adds. The same requests go through
- * three middlewares in turn, and the processor time of the whole process is compared:
- *
- *   bare ── + the package, with a store that does nothing ──▶ package ── + the real store ──▶ adapter
+ * The time of the stores for Express beside that of their packages, by profiles of servers under load. Every
+ * request is counted, and changes its session.
  */
+import { once } from 'node:events';
 import { createRequire } from 'node:module';
+import { Worker } from 'node:worker_threads';
 import { open } from '../../../index.ts';
 import { type Experiment, noteTurns } from '../../harness/experiment.ts';
-import { spreadOf } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
-import type { Layer, RequestOrder, Use } from './adapters-worker.ts';
+import type { Samples, Use } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);
-const PACKAGES = ['express-rate-limit', 'express-session'];
-const USES: readonly Use[] = ['rate limit', 'session, read', 'session, changed'];
+const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
 
 const parameters = {
-  threads: { quick: [1], full: [8] },
-  /** Of all threads in a round. */
-  requests: { quick: 32, full: 9600 },
-  /** Each thread compiles the code for itself. */
-  warmUp: { quick: 0, full: 6 },
-  rounds: { quick: 1, full: 3 },
+  uses: { quick: ['both'], full: ['both', 'sessions', 'rate limit'] },
+  threads: { quick: 1, full: 8 },
+  /** Of each thread: first cold, then warm. */
+  requests: { quick: [160], full: [4800, 3200] },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'adapters',
   title: 'Adapters within their packages',
-  description:
-    'Processor time per request of the stores for Express, beside that of their packages.',
+  description: "The part of a server's time that the stores for Express take, and their packages.",
   parameters,
-  async run({ threads: all, requests, warmUp, rounds }, report) {
+  async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled)) return report.note(`It needs ${PACKAGES.join(', ')}.`);
-    noteTurns(report, Math.max(...all));
+    noteTurns(report, threads);
     report.note("The adapter's time includes the log, and playing each change in every thread.");
-    for (const threads of all) {
-      await using tango = await open();
-      await using servers = await RoundThreads.start<RequestOrder>(
-        WORKER,
-        Array(threads).fill(tango.handle),
-      );
-      const nsOf = async (use: Use, layer: Layer): Promise<number> => {
-        const before = process.cpuUsage();
-        await servers.ask(Array(threads).fill({ use, layer, requests: requests / threads }));
-        const { user, system } = process.cpuUsage(before);
-        return (1000 * (user + system)) / requests;
-      };
-      for (const use of USES) {
-        const times: Record<Layer, number[]> = { bare: [], package: [], adapter: [] };
-        for (let round = 0; round < warmUp + rounds; round++) {
-          for (const layer of ['bare', 'package', 'adapter'] as const)
-            times[layer].push(await nsOf(use, layer));
-        }
-        const median = (layer: Layer): number => spreadOf(times[layer].slice(warmUp)).median;
+    for (const use of uses) {
+      for (const [phase, all] of (await profiles(use, threads, requests)).entries()) {
+        const total = all.flatMap(Object.values).reduce((sum, one) => sum + one, 0);
+        const percent = (owner: keyof Samples): number =>
+          (100 * all.reduce((sum, one) => sum + one[owner], 0)) / total;
         report.add({
           name: use,
-          unit: 'ns',
-          value: median('adapter'),
-          parameters: { threads },
-          details: { bare: median('bare'), 'idle store': median('package') },
+          unit: '%',
+          value: percent('adapter'),
+          parameters: { threads, warm: phase > 0 },
+          peers: { package: percent('package') },
+          details: { collector: percent('collector') },
         });
-        const added = (to: Layer, from: Layer): string =>
-          `${((median(to) - median(from)) / 1000).toFixed(1)} µs`;
-        report.note(
-          `${use}, threads=${threads}: the package adds ${added('package', 'bare')}, ` +
-            `the adapter ${added('adapter', 'package')}.`,
-        );
       }
     }
   },
 };
+
+/** For each phase, those of each thread. */
+async function profiles(
+  use: Use,
+  threads: number,
+  phases: readonly number[],
+): Promise<Samples[][]> {
+  await using tango = await open();
+  const workerData = { handle: tango.handle, use };
+  const workers = Array.from({ length: threads }, () => new Worker(WORKER, { workerData }));
+  try {
+    const all: Samples[][] = [];
+    for (const requests of phases) {
+      for (const worker of workers) worker.postMessage(requests);
+      all.push((await Promise.all(workers.map((worker) => once(worker, 'message')))).flat());
+    }
+    return all;
+  } finally {
+    await Promise.all(workers.map((worker) => worker.terminate()));
+  }
+}
 
 function isInstalled(name: string): boolean {
   try {
