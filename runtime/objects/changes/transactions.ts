@@ -208,6 +208,7 @@ export class Transactions {
     let { isLost, attempt: first, outcome: awaited } = begun;
     let conflicts = isLost ? 1 : 0;
     try {
+      precedence.hasPlayed();
       for (; ; conflicts++) {
         const attempt = first ?? (yield* this.#attemptLater(body, checked, conflicts, isLost));
         first = undefined;

@@ -19,7 +19,9 @@ import { running } from './running.ts';
 const CONFLICTS_MAX = 2;
 const CONFLICTS_ALONE_MAX = 4;
 /** A thread that has so many positions to play would lose again. */
-const FAR_BEHIND = 256;
+const FAR_BEHIND = 64;
+/** For so long after a conflict, a thread goes first as soon as it falls far behind. */
+const CONTESTED_MS = 200;
 /** How long others wait for a transaction that goes first: with one object, and before all threads. */
 const TRIES_MS_MAX = 100;
 const TRIES_ALONE_MS_MAX = 1000;
@@ -38,6 +40,7 @@ export class Precedence {
   readonly #client: LogClient;
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasAsked = false;
+  #contestedMs = 0;
   /** Changes that have waited for a thread that catches up, one after the other. */
   #inVain = 0;
   /** Those that this thread has changed last. */
@@ -55,13 +58,15 @@ export class Precedence {
 
   /** A transaction of this thread has lost for the nth time, because of a change in `stream`. */
   hasLost(conflicts: number, stream: StreamId): void {
+    this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
     this.#ask(conflicts < CONFLICTS_ALONE_MAX ? stream : ANY_STREAM);
   }
 
   /** This thread has played for a while. `before`: how far behind it was. Others may be faster than it. */
-  hasPlayed(before: number): void {
-    if (this.behind < Math.max(before, FAR_BEHIND)) return;
+  hasPlayed(before = Number.POSITIVE_INFINITY): void {
+    const isContested = this.#client.context.now() < this.#contestedMs;
+    if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
     this.#ask(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
   }
 
