@@ -7,7 +7,13 @@ import { existsSync, statSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
-import { clearTimeout, setTimeout, unheldDelay } from '../shared-memory/real-time.ts';
+import {
+  apart,
+  clearTimeout,
+  setTimeout,
+  type Timer,
+  unheldDelay,
+} from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
 import { type Controlled, connectControl } from './control.ts';
@@ -22,6 +28,8 @@ const STOP_MS_MAX = 2000;
 /** A thread that dies before it is ready is started anew after this long, doubled each time. */
 const RESPAWN_MS = 10;
 const RESPAWN_MS_MAX = 1000;
+/** Threads that nothing needs yet start this late: each takes a core from the owner for 100 ms. */
+const DEFERRED_MS = 250;
 
 interface ActorThread {
   readonly thread: ThreadIndex;
@@ -56,6 +64,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   readonly #respawns = new Set<Promise<void>>();
   /** Waits for a respawn hold no process alive, and end at once. */
   readonly #closing = new AbortController();
+  /** undefined: all threads were started, or never will be. */
+  #deferred: Timer | undefined;
 
   private constructor(options: ActorSystemOptions<Data>) {
     this.#options = options;
@@ -63,7 +73,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /**
    * Starts every actor thread and waits until each is ready, unless the caller can do without them for now:
-   * one that fails then is replaced, like any other. Nothing is left behind on failure.
+   * then begin() starts them. Nothing is left behind on failure.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
@@ -72,12 +82,16 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const system = new ActorSystem(options);
     if (!existsSync(options.entry)) throw bundledError();
     checkWorkingDirectory();
+    const { actorThreads } = options.memory.sizes;
+    for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
+    // A process with permissions may lack the one for threads, and open() has to say so.
+    if (!waits && process.permission === undefined) {
+      system.#deferred = setTimeout(system.begin, DEFERRED_MS).unref();
+      return system;
+    }
     try {
-      for (let thread = 0; thread < options.memory.sizes.actorThreads; thread++) {
-        system.#spawn(thread);
-      }
-      if (waits) await Promise.all(system.#threads.map(({ control }) => control.ready()));
-      else for (const one of system.#threads) system.#awaitReady(one);
+      for (let thread = 0; thread < actorThreads; thread++) system.#spawn(thread);
+      await Promise.all(system.#threads.map(({ control }) => control.ready()));
       // From here on only the owner's own work keeps the process alive. Not later: #stop() holds it again.
       for (const { worker } of system.#threads) worker.unref();
       return system;
@@ -87,7 +101,22 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     }
   }
 
+  /** Starts the threads that were deferred. One that fails is replaced, like any other. */
+  readonly begin = (): void => {
+    if (this.#deferred === undefined) return;
+    const { actorThreads } = this.#options.memory.sizes;
+    clearTimeout(this.#deferred);
+    try {
+      while (this.#threads.length < actorThreads) apart(() => this.#launch(this.#threads.length));
+      this.#deferred = undefined;
+    } catch {
+      // The system cannot start a thread just now.
+      this.#deferred = setTimeout(this.begin, DEFERRED_MS).unref();
+    }
+  };
+
   async stats(): Promise<ActorThreadStats[]> {
+    this.begin();
     const told = await Promise.allSettled(this.#threads.map(({ control }) => control.stats()));
     return told.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   }
@@ -108,6 +137,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 
   #found(thread: ThreadIndex): ActorThread {
+    this.begin();
     const found = this.#threads[thread];
     assert(found !== undefined, 'the thread hosts actors');
     return found;
@@ -115,16 +145,26 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   /** Stops all threads: asks first, terminates what does not answer in time. */
   async close(): Promise<void> {
-    this.#closing.abort();
-    await Promise.all(this.#respawns);
+    await this.#endStarts();
     await Promise.all(this.#threads.map((one) => this.#stop(one)));
   }
 
   async terminate(): Promise<void> {
-    this.#closing.abort();
-    await Promise.all(this.#respawns);
+    await this.#endStarts();
     await Promise.all(this.#threads.map(({ worker }) => worker.terminate()));
     await Promise.all(this.#threads.map(({ exited }) => exited));
+  }
+
+  #endStarts(): Promise<unknown> {
+    clearTimeout(this.#deferred);
+    this.#deferred = undefined;
+    this.#closing.abort();
+    return Promise.all(this.#respawns);
+  }
+
+  #claim(thread: ThreadIndex): void {
+    const claimed = this.#options.memory.threads.claim(thread, thread + 1);
+    assert(claimed !== NO_THREAD, 'an actor thread has an index of its own');
   }
 
   get #isClosing(): boolean {
@@ -143,8 +183,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   #spawn(thread: ThreadIndex): void {
     const { memory, buffers, entry, extra, onMessage } = this.#options;
     const { threads } = memory;
-    const claimed = threads.claim(thread, thread + 1);
-    assert(claimed !== NO_THREAD, 'an actor thread has an index of its own');
     const { port1, port2 } = new MessageChannel();
     const workerData = { buffers, thread, control: port2, ...extra };
     const name = `tangolog actors ${thread}`;
@@ -154,7 +192,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     } catch (error) {
       // The system has no room for a thread: nothing is left behind.
       port1.close();
-      threads.release(thread);
       throw error;
     }
     const incarnation = threads.incarnation(thread);
@@ -196,17 +233,21 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
     this.#stillborn[thread] = before + 1;
+    this.#claim(thread);
     try {
-      this.#spawn(thread);
+      this.#launch(thread);
     } catch {
       // The system cannot start a thread just now; the index is free, and is tried again.
+      this.#options.memory.threads.release(thread);
       return this.#respawn(thread);
     }
-    this.#threads[thread].worker.unref();
-    this.#awaitReady(this.#threads[thread]);
   }
 
-  #awaitReady({ thread, worker, control }: ActorThread): void {
+  /** Starts a thread without waiting for it. */
+  #launch(thread: ThreadIndex): void {
+    this.#spawn(thread);
+    const { worker, control } = this.#threads[thread];
+    worker.unref();
     control.ready().then(
       () => {
         this.#stillborn[thread] = 0;

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
@@ -496,5 +497,28 @@ opening('does nothing on import', async () => {
     console.log(JSON.stringify(seen()) === before, Object.keys(globalThis).length === names);`;
   assert.is(await runScript(script), 'true true\n');
 });
+
+const NEEDS: Record<string, (tango: Tango) => unknown> = {
+  'its handle is read': (tango) => ({ ...tango }).handle,
+  'it is trimmed': ({ log }) => log.trimPrefix(1),
+  'it begins to fill': ({ log }) => {
+    for (let i = 0; i < 200; i++) log.appendSync(new Uint8Array(32 * KIB));
+  },
+  'its actors are asked': (tango) => tango.actorStats(),
+};
+
+for (const [when, need] of Object.entries(NEEDS)) {
+  opening(`the threads of a log have started once ${when}`, async () => {
+    let started = 0;
+    const count = (): void => void started++;
+    subscribe('worker_threads', count);
+    const tango = await openLog({ logBytes: 64 * MIB, link: 'direct', actorThreads: 1 });
+    tango.log.appendSync(bytes('a'));
+    const result = need(tango);
+    unsubscribe('worker_threads', count);
+    assert.is(started, 1 + HOUSEKEEPERS);
+    await result;
+  });
+}
 
 opening.run();

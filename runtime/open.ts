@@ -162,6 +162,7 @@ export async function openWith<T extends Tango>(
     const place = directory && store?.file ? { directory, file: store.file } : undefined;
     const { link, watched } = await linked(own, watch, place, leavings);
     supervision.begin(system, link);
+    link.client.needsActors = system.begin;
     // As after a failover: what was read says what the next entries of each stream follow.
     if (store !== undefined) await link.run(buildSequencer(link.client, new Deadline(link.client)));
     const { compactAt } = checked;

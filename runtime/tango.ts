@@ -58,7 +58,7 @@ export class Tango implements AsyncDisposable {
   }
 
   /** Structured-cloneable: `new Worker(file, { workerData: { tango: tango.handle } })`. */
-  readonly handle: TangoHandle;
+  declare readonly handle: TangoHandle;
   readonly log: SharedLog;
   readonly #parts: TangoParts;
   readonly #gate: OpenGate;
@@ -78,7 +78,12 @@ export class Tango implements AsyncDisposable {
   constructor(parts: TangoParts, types: readonly ObjectType<unknown>[] = []) {
     const { link, memory, handle } = parts;
     this.#parts = parts;
-    this.handle = handle;
+    // Threads that attach need the monitor. An own property, since programs copy and spread it.
+    const get = (): TangoHandle => {
+      parts.system?.begin();
+      return handle;
+    };
+    Object.defineProperty(this, 'handle', { get, enumerable: true, configurable: true });
     this.#countedBefore = memory.counters.read(link.thread);
     this.#gate = new OpenGate(memory.threads);
     this.log = new SharedLog(link, this.#gate);

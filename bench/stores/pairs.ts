@@ -1,5 +1,5 @@
 /** Numbers under numbered keys, in transactions that block: what tangolog and its peers are all asked for. */
-import { attach } from '../../index.ts';
+import { attach, type Tango } from '../../index.ts';
 import { type FilePlace, openFile } from './file-access.ts';
 import type { TangoPlace } from './tango-access.ts';
 
@@ -16,21 +16,23 @@ export const TRY_ON = { retries: 1_000_000 };
 
 /** Opens them for the calling thread. */
 export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
-  if (place.store === 'tangolog') {
-    const tango = await attach(place.handle, { link: place.link });
-    const map = await tango.map<number, number>(MAP);
-    return {
-      get: (key) => map.get(key),
-      set: (key, value) => map.setSync(key, value),
-      transact: (body) => tango.transactSync(body, TRY_ON),
-      [Symbol.asyncDispose]: () => tango.close(),
-    };
-  }
+  if (place.store === 'tangolog')
+    return pairsIn(await attach(place.handle, { link: place.link }), TRY_ON);
   const { blocking, transact, ...store } = openFile(place);
   return {
     get: (key) => blocking.get(key) as number | undefined,
     set: (key, value) => void blocking.put(key, value),
     transact,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
+  };
+}
+
+export async function pairsIn(tango: Tango, options?: typeof TRY_ON): Promise<Pairs> {
+  const map = await tango.map<number, number>(MAP);
+  return {
+    get: (key) => map.get(key),
+    set: (key, value) => map.setSync(key, value),
+    transact: (body) => tango.transactSync(body, options),
+    [Symbol.asyncDispose]: () => tango.close(),
   };
 }

@@ -1,12 +1,14 @@
 /** What a thread calls first, when none of the code that it runs is compiled yet. */
 
 import { performance } from 'node:perf_hooks';
-import { openPairs } from '../stores/pairs.ts';
+import { open } from '../../index.ts';
+import { openPairs, pairsIn } from '../stores/pairs.ts';
 import type { TransactionPlace } from './clients/transaction-client.ts';
 import { TENTH_MS } from './measure-load.ts';
 
 export interface FirstCallsTask {
-  readonly place: TransactionPlace;
+  /** undefined: a log that the thread opens, as the first lines of a program do. */
+  readonly place: TransactionPlace | undefined;
   readonly operation: 'set' | 'transaction';
   readonly keys: number;
   /** It makes at least so many calls, and goes on for at least so long. */
@@ -23,7 +25,7 @@ export interface FirstCalls {
 
 export async function makeFirstCalls(task: FirstCallsTask): Promise<FirstCalls> {
   const { place, operation, keys, calls, ms } = task;
-  await using store = await openPairs(place);
+  await using store = await (place ? openPairs(place) : pairsIn(await open()));
   const endedMs = new Float64Array(calls);
   const tenths: number[] = new Array(Math.ceil(ms / TENTH_MS)).fill(0);
   const isTransaction = operation === 'transaction';

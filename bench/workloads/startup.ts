@@ -65,15 +65,16 @@ export const startup: Workload = {
     startup.check(point);
     if (rate !== undefined) throw new UsageError('startup calls as fast as it goes: --rate');
     const store = wordOf<(typeof STORES)[number]>(point, 'store');
-    await using places = await openPlaces(store, point, { link: 'direct' });
+    const isThread = wordOf(point, 'fresh') === 'thread';
+    const isOwner = store === 'tangolog' && !isThread;
+    await using places = isOwner ? undefined : await openPlaces(store, point, { link: 'direct' });
     const task: FirstCallsTask = {
-      place: places.next() as TransactionPlace,
+      place: places?.next() as TransactionPlace | undefined,
       operation: wordOf(point, 'operation'),
       keys: numberOf(point, 'keys'),
       calls: numberOf(point, 'calls'),
       ms: seconds * 1000,
     };
-    const isThread = wordOf(point, 'fresh') === 'thread';
     const { endedMs, tenths } = await (isThread ? inThread(task) : makeFirstCalls(task));
     const { latency, service } = emptyTotals();
     for (let i = 0; i < endedMs.length; i++) {

@@ -17,6 +17,9 @@ import { publish } from './events.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 import type { Completion } from './settled.ts';
 
+/** Once this part of a unit is in use, its actor should be there to reclaim memory. */
+const UNSERVED_PART = 1 / 32;
+
 /** What is appended; the arguments are valid. */
 export interface Appended {
   readonly payload: Uint8Array;
@@ -64,6 +67,8 @@ export abstract class LogAccess {
   context!: ActorContext;
   /** The thread blocks until an operation has ended. */
   isBlocked = false;
+  /** The owner may not have started their threads yet. */
+  needsActors = (): void => {};
   /** The number of this writer's last append: there is none without an entry. */
   sequence = 0;
   /** For whatever this thread sends: it is copied before the call that sends it returns. */
@@ -185,7 +190,12 @@ export abstract class LogAccess {
   stagingOf(unit: UnitId): Staging {
     const { chunks } = this.memory.unit(unit);
     const index = unitIndex(unit);
-    this.#places[index] ??= { unit, staging: new Staging(chunks, this.incarnation) };
+    this.#places[index] ??= {
+      unit,
+      staging: new Staging(chunks, this.incarnation, (chunk) => {
+        if (chunk > chunks.count * UNSERVED_PART) this.needsActors();
+      }),
+    };
     return this.#places[index].staging;
   }
 
@@ -215,6 +225,7 @@ export abstract class LogAccess {
   /** Asks a unit's actor to reclaim what is trimmed; it sends no reply. */
   nudge(to: ActorId): void {
     assert(isUnitActor(to), 'units leave garbage');
+    this.needsActors();
     const request = { to, type: MessageType.UNIT_RECLAIM, epoch: this.map.epoch };
     const message = fillRequest(this.outgoing, request);
     message.tenant = this.incarnation;
