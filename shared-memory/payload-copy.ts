@@ -3,7 +3,7 @@ import { ENTRY_ALIGNMENT } from './entry-layout.ts';
 import type { EntryReader } from './entry-reader.ts';
 
 /** Payloads that are kept share chunks of this size, unless they are longer than a quarter of it. */
-const CHUNK_BYTES = 4096;
+const CHUNK_BYTES = 8192;
 
 /** The bytes [start, end). */
 export type Payload = Readonly<Pick<PayloadCopy, 'bytes' | 'fields' | 'start' | 'end'>>;

@@ -57,6 +57,31 @@ export const limitCases: Cases = {
     assert.deepEqual([...views[0].keys()], ['a']);
   },
 
+  async 'express-rate-limit: calls of one round share an entry, in order, and a bad key fails alone'({
+    tango,
+    maps,
+  }) {
+    const [map] = await maps();
+    const one = hourly(map);
+    const tail = tango.log.tailSync();
+    const calls = [one.increment('a'), one.increment('a'), one.resetKey('a'), one.increment('a')];
+    const refused = assert.rejects(one.increment('x'.repeat(2 ** 17)), {
+      code: 'ERR_INVALID_ARGUMENT',
+    });
+    const after = one.get('a');
+    const counts = (await Promise.all([...calls, after])).map((hits) => hits?.totalHits);
+    assert.deepEqual(counts, [1, 2, undefined, 1, 1]);
+    await refused;
+    let commits = 0;
+    for await (const _ of tango.changes({
+      from: tail,
+      to: tango.log.tailSync(),
+      objects: [map.name],
+    }))
+      commits++;
+    assert.equal(commits, 1);
+  },
+
   async 'express-rate-limit: one key is reset, or all'({ maps }) {
     const [one, other] = (await maps()).map(hourly);
     for (const key of ['a', 'b']) await one.increment(key);

@@ -72,6 +72,38 @@ export const sessionCases: Cases = {
     assert.equal(await one.get('a'), undefined);
   },
 
+  async 'express-session: calls that are not awaited keep their order'({ maps }) {
+    const sessions = promised((await maps())[0]);
+    const ann = sessionOf('ann');
+    const calls = [
+      sessions.set('a', ann),
+      sessions.get('a'),
+      sessions.set('a', ann),
+      sessions.destroy('a'),
+    ];
+    assert.deepEqual((await Promise.all(calls))[1], ann);
+    assert.equal(await sessions.get('a'), undefined);
+  },
+
+  async 'express-session: a touch within the same second is left out, unless the session is short'({
+    maps,
+    pass,
+  }) {
+    const [map] = await maps();
+    const sessions = promised(map);
+    for (const [ttlMs, laterMs, lagMs] of [
+      [HOUR_MS, 999, 999],
+      [HOUR_MS, 1000, 0],
+      [5000, 1, 0],
+    ]) {
+      pass(1000 - (Date.now() % 1000));
+      await sessions.set('a', sessionOf('ann', ttlMs));
+      pass(laterMs);
+      await sessions.touch('a', sessionOf('ann', ttlMs));
+      assert.equal(map.expiresAt('a'), Date.now() + ttlMs - lagMs);
+    }
+  },
+
   async 'express-session: a cookie that has expired ends its session'({ maps }) {
     const sessions = promised((await maps())[0]);
     for (const call of [sessions.set, sessions.touch]) {

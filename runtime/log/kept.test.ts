@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MessageType } from '../../actors/message.ts';
 import { DISK_FULL } from '../../actors/sequencer.ts';
+import { Pen } from '../../shared-memory/journal-pen.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { trimPrefix } from './chain.ts';
 import { diskError } from './disk-error.ts';
@@ -40,6 +41,34 @@ kept('who is refused for lack of room is told while the disk is full', () => {
   completion.failed(new Error('read from what the disk does not have'));
   completion.failed(refusal);
   assert.equal(told, [refusal]);
+});
+
+kept('a lone caller syncs in its own turn, until another one comes', () => {
+  const client = clientOfKept();
+  const { sequencer, journalPen } = client.memory;
+  journalPen.pass(Pen.JOURNAL, Pen.FREE);
+  const own = {
+    isClosed: false,
+    close() {},
+    tryWrite: () => sequencer.raiseDurableMark(client.tail()),
+  };
+  const asked: [task: () => void, isAtOnce: boolean][] = [];
+  const results = new KeptResults(client, { kick() {}, own, soon: (...one) => asked.push(one) });
+  results.ask = () => {};
+  const isAtOnce = (callers: number): boolean => {
+    sequencer.setTail(client.tail() + 1);
+    let told = 0;
+    for (let i = 0; i < callers; i++) results.when(() => told++);
+    assert.is(told, 0);
+    const [task, atOnce] = asked.pop()!;
+    task();
+    assert.is(told, callers);
+    return atOnce;
+  };
+  const lone = Array.from({ length: 33 }, () => isAtOnce(1));
+  assert.equal([lone.indexOf(true), lone.lastIndexOf(false)], [16, 31]);
+  isAtOnce(2);
+  assert.not(isAtOnce(1));
 });
 
 kept.run();

@@ -6,6 +6,8 @@ import { type Procedure, pause } from './procedure.ts';
 const TURN_MS = 2;
 
 export class Turns {
+  /** A `between` for steps such as reading one entry. */
+  static readonly SHORT_STEPS = 8;
   readonly #context: ActorContext;
   readonly #between: number;
   #steps = 0;

@@ -15,7 +15,7 @@ import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
 import { growthOf } from './checkpoints/growth.ts';
 import { Directory } from './hosting/directory.ts';
-import { allObjects, HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
+import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Precedence } from './playback/precedence.ts';
@@ -89,18 +89,7 @@ export class Views {
     this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
     this.precedence = new Precedence(client, this.playback);
     this.hosted = new HostedObjects(this, types);
-    this.checkpointer = new Checkpointer({
-      client,
-      playback: this.playback,
-      objects: () => allObjects(this.directory),
-      hosted: (object) => this.hosted.healthy(object),
-      detached: (object) => this.hosted.detached(object),
-      recorded: (object) => this.hosted.recorded(object),
-      mayRefer: (object) => this.directory.objectOf(object)?.refers === true,
-      lowestHold: () => this.holds.lowestOfAll(client.memory.threads),
-      trims: compactAt > 0,
-      thread: link.thread,
-    });
+    this.checkpointer = new Checkpointer(this, compactAt > 0);
     this.compaction = new Compaction(client, this.checkpointer, this.requests, compactAt);
     this.room = this.checkpointer.room;
     this.straight = new Straight(this);
@@ -174,11 +163,6 @@ export class Views {
   /** BEFORE the gate closes: sends what this thread has changed, and gives up what it held. */
   close(): void {
     this.sessions.close();
-    this.flush();
-  }
-
-  /** Sends what this turn has changed so far. */
-  flush(): void {
     this.#plain.flush();
   }
 
@@ -240,6 +224,8 @@ export class Views {
 
   readonly growthOf = (records: readonly ObjectRecord[]): number =>
     this.playback.onTrial(() => growthOf(records, (object) => this.#trialled(object)));
+
+  readonly lowestHold = (): Position => this.holds.lowestOfAll(this.client.memory.threads);
 
   readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
 
@@ -303,7 +289,8 @@ export class Views {
   /** If an update that a body needs was trimmed, the body starts over: its view cannot catch up. */
   #updateAt(at: LogReference): Update | undefined {
     const update = this.updateAt(at);
-    if (update === undefined) this.transactions.current?.lose();
+    const { current } = this.transactions;
+    if (update === undefined && current) current.isLost = true;
     return update;
   }
 

@@ -330,7 +330,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a body that has lost a value goes on',
     file: VIEWS,
-    edits: [['this.transactions.current?.lose();', '']],
+    edits: [['current.isLost = true;', ';']],
     seenBy: [REFERENCES, 'begins again, transactSync'],
   },
   {

@@ -83,10 +83,6 @@ export class Transaction {
     (this.#lastSteps ??= []).push(task);
   }
 
-  lose(): void {
-    this.isLost = true;
-  }
-
   /**
    * The body reads `key`, or the whole object without one. After this call its own changes are in the view.
    */

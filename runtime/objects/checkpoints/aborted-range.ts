@@ -5,9 +5,6 @@ import { lowestOf } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 
-/** Entries between two looks at the clock. */
-const LOOKED_AT_ONCE = 8;
-
 /** What a view that begins at `covered` cannot find out itself about the entries from `from` on. */
 export function* abortedFrom(
   client: LogClient,
@@ -18,7 +15,7 @@ export function* abortedFrom(
 ): Procedure<KnownVerdicts> {
   const { loader, judge } = playback;
   const aborted: [Position, number][] = [];
-  const turns = new Turns(client.context, LOOKED_AT_ONCE);
+  const turns = new Turns(client.context, Turns.SHORT_STEPS);
   let limit = from;
   // Below the limit in force no verdict is needed, and other limits applied.
   for (let position = Math.max(from, limitBefore); position < covered; position++) {

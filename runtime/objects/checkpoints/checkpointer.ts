@@ -45,23 +45,8 @@ import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
 import { replacedTo } from './replaced-range.ts';
 import { Room } from './room.ts';
-import { type EncoderWorld, StateEncoder } from './state-encoder.ts';
+import { type CheckpointWorld, StateEncoder } from './state-encoder.ts';
 import { StateOffers } from './state-offers.ts';
-
-export interface CheckpointWorld extends EncoderWorld {
-  /** All objects there are, as far as `playback` has played. */
-  objects(): Iterable<ObjectId>;
-  /** A view of an object that this thread does not host, at its beginning. */
-  detached(object: ObjectId): Player;
-  /** As detached, for an object whose class cannot be asked. */
-  recorded(object: ObjectId): Player;
-  /** Whether the state of the object may refer to places in the log. */
-  readonly mayRefer: (object: ObjectId) => boolean;
-  /** The lowest position that some living thread needs. */
-  lowestHold(): Position;
-  /** Whether the log is trimmed automatically. */
-  readonly trims: boolean;
-}
 
 /** 'held': a transaction under way needs so much of the log that a checkpoint would only take up room. */
 export type Compacted = 'done' | 'elsewhere' | 'held';
@@ -78,13 +63,12 @@ const OVERTAKEN_MAX = 10;
 const HELD_PARTS = 16;
 /** then a trim has to free at least this part of what the checkpoint takes. */
 const FREED_PART = 1 / 2;
-/** Objects between two looks at the clock. */
-const LOOKED_AT_ONCE = 8;
 
 export class Checkpointer {
   readonly room: Room;
   readonly offers: StateOffers;
   readonly #world: CheckpointWorld;
+  readonly #trims: boolean;
   readonly #turns: CheckpointTurns;
   readonly #encoder: StateEncoder;
   readonly #appender: RecordAppender;
@@ -105,7 +89,9 @@ export class Checkpointer {
   #relocatesBelow: Position = Number.POSITIVE_INFINITY;
   #isRelocated = true;
 
-  constructor(world: CheckpointWorld) {
+  /** `trims`: the log is trimmed automatically. */
+  constructor(world: CheckpointWorld, trims: boolean) {
+    this.#trims = trims;
     const { client, playback } = world;
     this.#world = world;
     this.room = new Room(client);
@@ -141,7 +127,7 @@ export class Checkpointer {
     if (isOfCheckpoint(mark)) this.#turns.marked(writer, position);
     if (writer === client.incarnation) {
       if (mark.number !== this.#number) return;
-      this.#atMark = [...this.#world.objects()];
+      this.#atMark = this.#world.hosted.all();
       this.#encoder.takeHosted();
     } else if (client.memory.processes === undefined || isSameProcess(writer, client.incarnation)) {
       // What the writer asks for is in the memory of its own process.
@@ -232,7 +218,7 @@ export class Checkpointer {
   /** A log that is trimmed automatically keeps room for the checkpoint after this one. */
   *#writeWithRoom(): Procedure<Position> {
     const { room } = this;
-    const isCramped = (): boolean => this.#world.trims && 2 * room.free() < room.bytes;
+    const isCramped = (): boolean => this.#trims && 2 * room.free() < room.bytes;
     if (isCramped()) yield* this.forget();
     if (isCramped()) yield* room.reclaimed();
     const covered = yield* this.#write();
@@ -363,13 +349,15 @@ export class Checkpointer {
 
   /** Encodes the states of all objects at one mark; returns the position that they cover. */
   *#collect(): Procedure<Position> {
-    const { client, playback, lowestHold, mayRefer } = this.#world;
+    const { client, playback, lowestHold, directory } = this.#world;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       yield* playback.playTo(client.tail());
       const number = this.#reset();
       // What is to be relocated has to be in views before the mark. Other threads are asked for the rest.
       const relocates = attempt === 0 && this.#relocatesBelow > 0;
-      const referring = relocates ? this.#missing().filter(mayRefer) : [];
+      const referring = relocates
+        ? this.#missing().filter((one) => directory.objectOf(one)?.refers)
+        : [];
       const early = yield* this.#companion(referring, playback.position);
       if (relocates) yield* this.#relocate(early);
       yield* this.offers.ask(this.#missing(early.players));
@@ -400,17 +388,20 @@ export class Checkpointer {
   #missing(players?: ReadonlyMap<ObjectId, Player>): ObjectId[] {
     const isMissing = (one: ObjectId): boolean =>
       !players?.has(one) && !this.#offered.has(one) && this.#encoder.hosted(one) === undefined;
-    return [...this.#world.objects()].filter(isMissing);
+    return this.#world.hosted.all().filter(isMissing);
   }
 
   /** A playback with views of these objects, at `position`. */
   *#companion(wanted: readonly ObjectId[], position: Position): Procedure<Playback> {
-    const { client, detached, recorded } = this.#world;
+    const { client, hosted } = this.#world;
     const companion = new Playback(client);
-    const turns = new Turns(client.context, LOOKED_AT_ONCE);
+    const turns = new Turns(client.context, Turns.SHORT_STEPS);
     for (const object of wanted) {
       if (turns.isOver()) yield* turns.next();
-      companion.host(object, this.#encoder.mute.has(object) ? recorded(object) : detached(object));
+      companion.host(
+        object,
+        hosted[this.#encoder.mute.has(object) ? 'recorded' : 'detached'](object),
+      );
     }
     if (companion.players.size === 0) return companion;
     yield* companion.begin(position);
@@ -431,7 +422,7 @@ export class Checkpointer {
   }
 
   *#views({ players }: Playback): Iterable<[ObjectId, Player]> {
-    for (const object of this.#world.objects()) {
+    for (const object of this.#world.hosted.all()) {
       const player = players.get(object) ?? this.#encoder.hosted(object);
       if (player !== undefined) yield [object, player];
     }

@@ -5,9 +5,6 @@ import { dependsOn } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
-/** Entries between two looks at the clock. */
-const LOOKED_AT_ONCE = 8;
-
 /** Nothing below it is needed, unless a commit above the checkpoint depends on it: then 0. */
 export function* replacedTo(client: LogClient, loader: EntryLoader): Procedure<Position> {
   for (;;) {
@@ -21,7 +18,7 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
   const newest = yield* newestCheckpoint(client, loader);
   if (newest === undefined) return 0;
   const { covered, limit, position: end } = newest;
-  const turns = new Turns(client.context, LOOKED_AT_ONCE);
+  const turns = new Turns(client.context, Turns.SHORT_STEPS);
   for (let position = covered; position < end; position++) {
     if (turns.isOver()) yield* turns.next();
     const batch = yield* loader.load(position);

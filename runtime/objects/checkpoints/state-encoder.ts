@@ -1,24 +1,27 @@
 /** Encodes the states of objects at one position in turns, while their views move on. */
-import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
+
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { StandingViews } from '../base/standing-views.ts';
-import type { Playback } from '../playback/playback.ts';
-import { type LogClient, type Procedure, Turns } from '../records/log.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
+import { type Procedure, Turns } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 
-export interface EncoderWorld {
-  readonly client: LogClient;
-  /** The index of this thread. */
-  readonly thread: ThreadIndex;
-  /** That of the views that move on. */
-  readonly playback: Playback;
-  /** The view that this thread hosts, unless it has failed. */
-  hosted(object: ObjectId): Player | undefined;
+export interface CheckpointWorld extends ThreadContext {
+  /** See HostedObjects. */
+  readonly hosted: {
+    all(): ObjectId[];
+    healthy(object: ObjectId): Player | undefined;
+    detached(object: ObjectId): Player;
+    recorded(object: ObjectId): Player;
+  };
+  readonly directory: { objectOf(object: ObjectId): { readonly refers?: true } | undefined };
+  /** The lowest position that some living thread needs. */
+  readonly lowestHold: () => number;
 }
 
 export class StateEncoder {
-  readonly #world: EncoderWorld;
+  readonly #world: CheckpointWorld;
   readonly #standing: StandingViews;
   readonly #frozen = new Map<ObjectId, FrozenBytes>();
   /** Of what was taken, once encode() has ended. */
@@ -26,7 +29,7 @@ export class StateEncoder {
   /** Objects that have failed to give their state here: they would fail again. */
   readonly mute = new Set<ObjectId>();
 
-  constructor(world: EncoderWorld) {
+  constructor(world: CheckpointWorld) {
     this.#world = world;
     this.#standing = world.playback.standing((object, player) => this.#freeze(object, player));
   }
@@ -36,9 +39,9 @@ export class StateEncoder {
     return Array.from(this.states.values(), ({ length }) => length);
   }
 
-  /** As `hosted` of the world; also undefined if the view has failed to give its state. */
+  /** The view that this thread hosts, unless it has failed, or failed to give its state. */
   hosted(object: ObjectId): Player | undefined {
-    return this.mute.has(object) ? undefined : this.#world.hosted(object);
+    return this.mute.has(object) ? undefined : this.#world.hosted.healthy(object);
   }
 
   /** BEFORE the first object, and once the states are no longer needed. Thaws what is still frozen. */

@@ -17,7 +17,7 @@ import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
 import type { Room } from './room.ts';
-import { type EncoderWorld, StateEncoder } from './state-encoder.ts';
+import { type CheckpointWorld, StateEncoder } from './state-encoder.ts';
 
 /** States of more objects are not asked for: a list of them has to fit in an entry. */
 const WANTED_MAX = 1000;
@@ -28,7 +28,7 @@ const WAIT_PAUSE_MS = 0.5;
 const WHAT = 'a list for a checkpoint';
 
 export class StateOffers {
-  readonly #world: EncoderWorld;
+  readonly #world: CheckpointWorld;
   readonly #client: LogClient;
   readonly #appender: RecordAppender;
   readonly #room: Room;
@@ -37,7 +37,7 @@ export class StateOffers {
   isOffering = false;
   #asked = 0;
 
-  constructor(world: EncoderWorld, appender: RecordAppender, room: Room) {
+  constructor(world: CheckpointWorld, appender: RecordAppender, room: Room) {
     this.#world = world;
     this.#client = world.client;
     this.#appender = appender;
@@ -63,7 +63,7 @@ export class StateOffers {
     const found = new Map<ObjectId, Section>();
     const left = new Set<number>();
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
-      if (thread !== this.#world.thread) left.add(thread);
+      if (thread !== this.#world.link.thread) left.add(thread);
     }
     for (;;) {
       let isComing = false;
@@ -91,7 +91,7 @@ export class StateOffers {
       const player = this.#encoder.hosted(object);
       if (player?.writer === this.#client.incarnation) players.set(object, player);
     }
-    views.offer(this.#world.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
+    views.offer(this.#world.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
@@ -100,8 +100,8 @@ export class StateOffers {
       this.#encoder.clear();
       this.isOffering = false;
       // If it has failed, the other thread need not wait.
-      if (views.offerOf(this.#world.thread, mark) === STATES_COMING) {
-        views.offer(this.#world.thread, mark, NO_STATES);
+      if (views.offerOf(this.#world.link.thread, mark) === STATES_COMING) {
+        views.offer(this.#world.link.thread, mark, NO_STATES);
       }
     };
     this.#client.run(this.#offer(mark), { done: ended, failed: ended });
@@ -114,7 +114,7 @@ export class StateOffers {
     this.#room.checkCheckpoint(this.#room.ofCheckpoint(this.#encoder.sizes));
     const sections = yield* this.#appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
-    if (list.length === 1) this.#client.memory.views.offer(this.#world.thread, mark, list[0]);
+    if (list.length === 1) this.#client.memory.views.offer(this.#world.link.thread, mark, list[0]);
   }
 
   /** Empty if `position` is below 0, or the list is trimmed or was never there. */

@@ -85,8 +85,6 @@ export interface PastWorld extends HostingWorld {
 }
 
 const KEYS = ['objects', 'from', 'to', 'signal'];
-/** Positions between two looks at the clock. */
-const LOOKED_AT_ONCE = 8;
 
 /** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
 export function readChanges(world: PastWorld, options: ChangesOptions): AsyncIterable<Change> {
@@ -248,7 +246,7 @@ class CommittedEntries {
       this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader));
       this.isBegun = true;
     }
-    const turns = new Turns(this.#client.context, LOOKED_AT_ONCE);
+    const turns = new Turns(this.#client.context, Turns.SHORT_STEPS);
     for (;;) {
       const { limit } = reach;
       if (this.#streams !== undefined) {

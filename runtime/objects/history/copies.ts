@@ -131,10 +131,7 @@ export class Copies {
     const turns = new Turns(this.#world.client.context, COPIED_AT_ONCE);
     for (const { player } of this.#views.values()) {
       for (const at of player.references?.() ?? []) {
-        const update = yield* reader.read(at);
-        // The reader uses its bytes again.
-        const bytes = new Uint8Array(update.bytes.subarray(update.start, update.end));
-        this.#values.set(placeOf(at), { ...update, bytes, start: 0, end: bytes.length });
+        this.#values.set(placeOf(at), yield* reader.read(at));
         if (turns.isOver()) yield* turns.next();
       }
     }

@@ -77,6 +77,11 @@ export class HostedObjects {
     for (const [object, { player }] of this.#hosted) yield [object, player];
   }
 
+  /** Also those that are not open here. */
+  all(): ObjectId[] {
+    return [DIRECTORY_ID, ...Array.from(this.#world.directory.entries.values(), ({ id }) => id)];
+  }
+
   typeOf(object: ObjectId): ObjectType<unknown> | undefined {
     const named = this.#world.directory.objectOf(object);
     return named === undefined ? undefined : this.#types.get(named.type);
@@ -239,8 +244,4 @@ function sameObject<O>(known: HostedObject, type: ObjectType<O>, options: unknow
   }
   if (sameOptions(known.options, options)) return known.object as O;
   throw invalid('options', options, `those with which ${name} is open in this thread`);
-}
-
-export function allObjects(directory: Directory): ObjectId[] {
-  return [DIRECTORY_ID, ...Array.from(directory.entries.values(), ({ id }) => id)];
 }

@@ -160,7 +160,7 @@ export class Playback {
     if (this.position === limit) return true;
     if (limit - this.position >= FAR) return false;
     this.isOccupied = true;
-    const turns = this.#newTurns();
+    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
     try {
       for (let isOver = false; this.position < limit && !isOver; ) {
         const records = this.#trySome(limit);
@@ -226,7 +226,7 @@ export class Playback {
     if (memory.sequencer.knowsGrants(this.position)) return yield* this.#scan(limit);
     const positions = yield* positionsOf(this.#client, this.#streams, this.position, limit);
     if (positions === undefined) return yield* this.#scan(limit);
-    const turns = this.#newTurns();
+    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
     for (const position of positions) {
       this.position = position;
       if (turns.isOver(yield* this.#playNext())) yield* turns.next();
@@ -235,7 +235,7 @@ export class Playback {
   }
 
   *#scan(limit: Position): Procedure<void> {
-    const turns = this.#newTurns();
+    const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
     for (this.#pass(limit); this.position < limit; this.#pass(limit)) {
       const records = this.#trySome(limit) || (yield* this.#playNext());
       if (turns.isOver(records)) yield* turns.next();
@@ -253,10 +253,6 @@ export class Playback {
     }
     if (records > 0) this.#pass(limit);
     return records;
-  }
-
-  #newTurns(): Turns {
-    return new Turns(this.#client.context, PLAYED_AT_ONCE);
   }
 
   /** Plays the entry at `position`, whatever that takes. Returns how many records it has, at least 1. */

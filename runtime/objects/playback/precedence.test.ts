@@ -101,13 +101,16 @@ precedence('a turn ends as soon as its thread has nothing to do', () => {
 precedence('a thread that is far behind goes first after one loss, or if others are faster', () => {
   const { loser, other, append } = two();
   append(1000);
-  loser.hasLost(1, 7);
-  assert.ok(other.isOthers);
-  loser.end();
   loser.hasPlayed(1001);
   assert.not(other.isOthers, 'it catches up');
   loser.hasPlayed(1000);
   assert.ok(other.isOthers);
+  loser.end();
+  loser.hasLost(1, 7);
+  assert.ok(other.isOthers);
+  loser.end();
+  loser.hasPlayed(1001);
+  assert.ok(other.isOthers, 'it has just had a conflict');
 });
 
 precedence(

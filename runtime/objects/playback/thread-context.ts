@@ -18,22 +18,4 @@ export interface ThreadContext {
   readonly sync: () => Promise<Position>;
 }
 
-export type ViewsLink = Pick<
-  MailboxLink,
-  | 'client'
-  | 'thread'
-  | 'run'
-  | 'runSync'
-  | 'drive'
-  | 'work'
-  | 'takeKept'
-  | 'awaitKept'
-  | 'publishCounters'
-  | 'restLater'
-  | 'rested'
-  | 'kept'
-  | 'keptFor'
-  | 'kick'
-  | 'inTurns'
-  | 'atTurnEnd'
->;
+export type ViewsLink = Omit<MailboxLink, 'holding' | 'called' | 'drained' | 'leave'>;

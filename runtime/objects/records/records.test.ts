@@ -226,11 +226,11 @@ records('of the entries that were played last, one that is long is kept', () => 
     recent.put(position, { records: [record], aborted: NONE_ABORTED, bytes: bytesInAll });
   }
   const kept = Array.from({ length: 300 }, (_, i) => i).filter((i) => recent.get(i) !== undefined);
-  assert.is(kept.filter((position) => position % 3 !== 0).length, 171);
-  assert.equal(
-    kept.filter((position) => position % 3 === 0),
-    [297],
-  );
+  assert.equal(kept, [297, 298, 299]);
+  for (let position = 300; position < 900; position++) {
+    recent.put(position, { records: [], aborted: NONE_ABORTED, bytes: 1024 });
+  }
+  assert.equal([recent.get(867)?.bytes, recent.get(868)?.bytes], [undefined, 1024]);
 });
 
 records('an entry that is not intact is refused, whatever it holds', () => {

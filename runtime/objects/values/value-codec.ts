@@ -56,7 +56,7 @@ export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): u
 /** As decodeValue, for an object: its first `count` properties. The others are not looked at. */
 export function decodeFirst(bytes: Uint8Array, count: number): object {
   const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  return decoder.decodeFirst(source, count);
+  return decoder.decode(source, 0, source.length, count) as object;
 }
 
 /** Checking a longer array would take as long as decoding it. */

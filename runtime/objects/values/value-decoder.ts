@@ -27,14 +27,15 @@ export class ValueDecoder {
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
 
-  /** Decodes the bytes in [start, end). Throws ERR_CORRUPT if they are not a value. */
-  decode(bytes: Buffer, start: number, end: number): unknown {
+  /** Decodes the bytes in [start, end). Throws ERR_CORRUPT if they are not a value. See decodeFirst(). */
+  decode(bytes: Buffer, start: number, end: number, first?: number): unknown {
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
     this.#hasReferences = bytes[start] === format.WITH_REFERENCES;
     if (this.#hasReferences) this.#at++;
     try {
+      if (first !== undefined) return this.#first(first);
       const value = this.#read();
       if (this.#at !== end) throw this.#corrupt();
       return value;
@@ -47,20 +48,10 @@ export class ValueDecoder {
     }
   }
 
-  /** Decodes the first `count` properties of an object. Throws ERR_CORRUPT if it is none. */
-  decodeFirst(bytes: Buffer, count: number): object {
-    this.#bytes = bytes;
-    this.#end = bytes.length;
-    this.#hasReferences = bytes[0] === format.WITH_REFERENCES;
-    this.#at = this.#hasReferences ? 1 : 0;
-    try {
-      if (this.#byte() !== format.OBJECT) throw this.#corrupt();
-      const { names, isPlain } = this.#shape();
-      return this.#object({ names: names.slice(0, count), isPlain });
-    } finally {
-      this.#objects.cut(0);
-      this.#shapes.cut(0);
-    }
+  #first(count: number): object {
+    if (this.#byte() !== format.OBJECT) throw this.#corrupt();
+    const { names, isPlain } = this.#shape();
+    return this.#object({ names: names.slice(0, count), isPlain });
   }
 
   #corrupt(cause?: unknown): TangoError {
