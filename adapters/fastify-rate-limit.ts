@@ -49,7 +49,7 @@ class LimitStore implements FastifyRateLimitStore {
       if (hits.count <= max || !(continueExceeding || exponentialBackoff)) return hits;
       const windows = continueExceeding ? 1 : 2 ** (hits.count - max - 1);
       const waitMs = Math.min(Math.max(windowMs, 1) * windows, Number.MAX_SAFE_INTEGER);
-      return { count: hits.count, endsAt: now + waitMs };
+      return { count: hits.count, endsAt: now + Math.ceil(waitMs) };
     });
   }
 

@@ -1,4 +1,5 @@
 /** What both rate limiters keep: a count per key, whose deadline is the end of its window. */
+import { TangoError } from '../index.ts';
 import { type AnyMap, transact, ttlOf } from './maps.ts';
 import { Rounds } from './rounds.ts';
 
@@ -23,10 +24,11 @@ interface Call {
 
 export class HitCounts {
   readonly #map: AnyMap<string, number>;
-  readonly #rounds = new Rounds<Call>((calls) => void this.#run(calls));
+  readonly #rounds: Rounds<Call>;
 
   constructor(map: AnyMap<string, number>) {
     this.#map = map;
+    this.#rounds = new Rounds(map, (calls) => void this.#run(calls));
   }
 
   /** Atomic. Resolves to what `step` has returned. */
@@ -46,7 +48,12 @@ export class HitCounts {
       const results = await transact(this.#map, () => this.#count(calls));
       for (let i = 0; i < calls.length; i++) calls[i].done(results[i]);
     } catch (error) {
-      for (const { failed } of calls) failed(error);
+      // Nothing was changed, and one bad call must not fail the others.
+      const isRefused = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
+      for (const call of calls) {
+        if (isRefused && calls.length > 1) void this.#run([call]);
+        else call.failed(error);
+      }
     }
   }
 

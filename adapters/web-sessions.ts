@@ -17,13 +17,14 @@ const DAY_MS = 86_400_000;
 
 export class WebSessions<Session extends WebSession> {
   readonly #map: AnyMap<string, string>;
-  readonly #rounds = new Rounds<{ readonly key: string; begin(): void }>((calls) => {
-    for (const call of calls) call.begin();
-  });
+  readonly #rounds: Rounds<{ readonly key: string; begin(): void }>;
   readonly #ttlMs: number;
 
   constructor(map: GivenMap<string, string>, options: SessionStoreOptions = {}) {
     this.#map = checkMap<string, string>(map);
+    this.#rounds = new Rounds(this.#map, (calls) => {
+      for (const call of calls) call.begin();
+    });
     if (typeof options !== 'object' || options === null) {
       throw invalid('options', options, 'an object');
     }

@@ -76,6 +76,11 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.indexes = this.newIndexes();
   }
 
+  /** @internal Whether a change would become a part of a transaction that is running. */
+  get isInBody(): boolean {
+    return this.#binding.isInBody();
+  }
+
   /** The value as it is read. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
   protected decoded(kept: Kept): V {
     const value = shown(kept);

@@ -132,6 +132,18 @@ export const limitCases: Cases = {
     assert.match(await ask('/a', '/a', '/b', '/b', '/'), /^200.*429.*200.*429.*200/);
   },
 
+  async 'fastify-rate-limit: a bad window fails alone, and a fraction is rounded up'({ maps }) {
+    const [map] = await maps();
+    const one = new (fastifyStore(map))({ continueExceeding: true });
+    const hit = (key: string, windowMs: number) =>
+      new Promise((done) => one.incr(key, (error) => done(error === null), windowMs, 0));
+    assert.deepEqual(await Promise.all([hit('a', HOUR_MS - 0.5), hit('b', Number.NaN)]), [
+      true,
+      false,
+    ]);
+    assert.equal(map.expiresAt('global|a'), Date.now() + HOUR_MS);
+  },
+
   async 'fastify-rate-limit: continueExceeding begins the window again'({ maps, pass }) {
     const ask = await limited(await maps(), { max: 2, continueExceeding: true });
     await ask('/');

@@ -11,6 +11,7 @@ import fastify from 'fastify';
 import type { TangoMap } from '../../index.ts';
 import { type SessionStoreOptions, store } from '../express-session.ts';
 import { store as fastifyStore } from '../fastify-session.ts';
+import { transact } from '../maps.ts';
 import { type Cases, HOUR_MS, type Setting, serve } from './contract.ts';
 
 type Action = 'count' | 'look' | 'save' | 'reload' | 'regenerate' | 'destroy';
@@ -83,6 +84,21 @@ export const sessionCases: Cases = {
     ];
     assert.deepEqual((await Promise.all(calls))[1], ann);
     assert.equal(await sessions.get('a'), undefined);
+  },
+
+  async 'express-session: a transaction that fails takes back its own calls, and no others'({
+    maps,
+  }) {
+    const [map] = await maps();
+    const sessions = promised(map);
+    const calls = [sessions.set('a', sessionOf('ann'))];
+    const body = (): never => {
+      calls.push(sessions.destroy('b'), sessions.set('c', sessionOf('cy')));
+      throw new RangeError('taken back');
+    };
+    await assert.rejects(transact(map, body), RangeError);
+    await Promise.all(calls);
+    assert.deepEqual([...map.keys()], ['a']);
   },
 
   async 'express-session: a touch within the same second is left out, unless the session is short'({
