@@ -55,24 +55,27 @@ class Bench {
     return this.#system;
   }
 
-  async start(entry = TEST_THREAD): Promise<ActorSystem> {
+  async start(entry = TEST_THREAD, waits = true): Promise<ActorSystem> {
     const { buffers, memory, behaviours } = this;
     const isFull = (): boolean => this.isFull;
-    const starting = ActorSystem.start<TestThreadData>({
-      buffers,
-      memory,
-      flight: new Flight(memory.threads, memory.threads.count - 1),
-      entry,
-      extra: {
-        behaviours,
-        // What cannot be cloned makes `new Worker` throw, as a lack of threads does.
-        get refused() {
-          return isFull() ? () => {} : undefined;
+    const starting = ActorSystem.start<TestThreadData>(
+      {
+        buffers,
+        memory,
+        flight: new Flight(memory.threads, memory.threads.count - 1),
+        entry,
+        extra: {
+          behaviours,
+          // What cannot be cloned makes `new Worker` throw, as a lack of threads does.
+          get refused() {
+            return isFull() ? () => {} : undefined;
+          },
         },
+        onExit: (thread, error) => this.exits.push({ thread, error }),
+        ...(this.vacated && { vacated: this.vacated }),
       },
-      onExit: (thread, error) => this.exits.push({ thread, error }),
-      ...(this.vacated && { vacated: this.vacated }),
-    });
+      waits,
+    );
     this.#system = await within(DEADLINE_MS, 'the start of actor threads', starting);
     return this.#system;
   }
@@ -251,6 +254,14 @@ inLongRun(actorSystem)('tries again where the system has no room for a thread', 
   await one.until('a successor', () => one.state(1) === ThreadState.ALIVE);
   one.ask(0, 1);
   await one.until('a reply of the successor', () => one.replies.length === 1);
+});
+
+actorSystem('a deferred thread that cannot be started needs no killing', async () => {
+  const one = bench('serve', 'serve', 'serve');
+  one.isFull = true;
+  const system = await one.start(TEST_THREAD, false);
+  await within(DEADLINE_MS, 'the kill', system.kill(2));
+  assert.equal(one.exits, []);
 });
 
 actorSystem('a start that fails ends although an exit waits to be followed up', async () => {

@@ -124,6 +124,9 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   /** Kills an actor thread where it stands; settles after its last instruction. */
   async kill(thread: ThreadIndex): Promise<void> {
     refuseDeno('killing a thread of the log');
+    this.begin();
+    // One that the system has had no room for looks as if it had stalled.
+    if (this.#deferred !== undefined && thread >= this.#threads.length) return;
     const { worker, exited } = this.#found(thread);
     await worker.terminate();
     await exited;
