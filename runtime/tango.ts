@@ -347,7 +347,7 @@ export class Tango implements AsyncDisposable {
       all: memory.counters.sum(),
       memory: { used, limit },
       states: { bytes: used, bytesMax: limit },
-      views: { position: this.#views.position, objects: this.#views.hosted.count },
+      views: { position: this.#views.position, objects: this.#views.hosted.byId.size },
       busy: client.busy,
       attached: attachedTo(memory),
       disk: sequencer.isKept ? diskStats(memory, this.#parts.recovered) : undefined,

@@ -20,7 +20,7 @@ const AT_ONCE_BYTES = 64 * 1024;
 const LOOK_BYTES = 512;
 
 type Digests = Map<ObjectId, number>;
-type Hosted = (object: ObjectId) => { name: string; player: ObjectPlayer } | undefined;
+type Hosted = ReadonlyMap<ObjectId, { name: string; player: ObjectPlayer }>;
 
 export class ViewDigests {
   readonly #link: ViewsLink;
@@ -42,9 +42,9 @@ export class ViewDigests {
   }
 
   /** Everything below `covered` is played, and nothing above. */
-  marked(covered: Position, players: Iterable<readonly [ObjectId, ObjectPlayer]>): void {
+  marked(covered: Position): void {
     // Those that are left from the last mark stay in front: each gets its turn, however often there is one.
-    for (const [object, player] of players) {
+    for (const [object, { player }] of this.#hosted) {
       if (!this.#large.has(object) && !player.failure()) this.#standing.add(object, player);
     }
     this.#covered = covered;
@@ -90,7 +90,7 @@ export class ViewDigests {
   }
 
   #compare(object: ObjectId, covered: Position, ours: number, theirs: number): void {
-    const hosted = this.#hosted(object);
+    const hosted = this.#hosted.get(object);
     if (hosted === undefined || theirs === NO_DIGEST || ours === theirs) return;
     const { name, player } = hosted;
     const text = 'the view differs from that of another thread: apply() is not deterministic';

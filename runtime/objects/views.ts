@@ -34,8 +34,7 @@ import {
   unwritten,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
-import type { ObjectRecord } from './records/record.ts';
-import { isOfCheckpoint, type ObjectId, type Update } from './records/record.ts';
+import { isOfCheckpoint, type ObjectId, type ObjectRecord, type Update } from './records/record.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { encodeKey } from './values/object-key.ts';
 import { ViewDigests } from './view-digests.ts';
@@ -85,10 +84,10 @@ export class Views {
     this.listener = this.#listener(link);
     this.playback = new Playback(client, this.listener);
     this.#references = new ReferenceReader(this.playback.loader);
-    this.#digests = new ViewDigests(link, this.playback, (object) => this.hosted.get(object));
     this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
     this.precedence = new Precedence(client, this.playback);
     this.hosted = new HostedObjects(this, types);
+    this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
     this.checkpointer = new Checkpointer(this, compactAt > 0);
     this.compaction = new Compaction(client, this.checkpointer, this.requests, compactAt);
     this.room = this.checkpointer.room;
@@ -98,7 +97,7 @@ export class Views {
     this.line = new CallLine(link, this.outbox);
     this.#plain = new PlainChanges(this);
     this.transactions = new Transactions(this);
-    this.#time = new Timekeeper(this, this.transactions);
+    this.#time = new Timekeeper(this);
     const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
     this.directory = new Directory(
       this.bind(entry, (player) => this.playback.host(DIRECTORY_ID, player)),
@@ -204,8 +203,7 @@ export class Views {
         if (!isOfCheckpoint(mark)) return;
         this.compaction.marked();
         // A thread compares its own marks itself.
-        if (writer !== client.incarnation)
-          this.#digests.marked(position + 1, this.hosted.players());
+        if (writer !== client.incarnation) this.#digests.marked(position + 1);
       },
       checkpointed: (index) => {
         this.checkpointer.checkpointed(index);

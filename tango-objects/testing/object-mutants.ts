@@ -202,7 +202,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'nothing tells a thread of its loss if the one that caused it has died',
     file: 'runtime/objects/sessions/sessions',
-    edits: [['this.#threads.notice();', '']],
+    edits: [['this.#memory.threads.notice();', '']],
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {

@@ -34,8 +34,7 @@ export function metricsText(world: PastWorld, { memory, all, attached, disk }: T
 function objectSamples({ hosted }: PastWorld): Record<'jobs' | 'elements', Sample[]> {
   const jobs: Sample[] = [];
   const elements: Sample[] = [];
-  for (const [id] of hosted.players()) {
-    const { object: view, name: object, type } = hosted.get(id)!;
+  for (const { object: view, name: object, type } of hosted.byId.values()) {
     unlessGone(() => {
       const value = elementsOf(view);
       if (value === undefined) return;

@@ -45,7 +45,7 @@ export function isLocks({ name }: NamedObject): boolean {
 
 /** undefined: the object is not open in this thread. */
 export function openView({ hosted }: PastWorld, object: ObjectId): unknown {
-  return hosted.get(object)?.object;
+  return hosted.byId.get(object)?.object;
 }
 
 /** undefined: objects of its class have none. */

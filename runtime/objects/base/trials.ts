@@ -97,11 +97,7 @@ export class Trials {
 
   /** Takes back everything that was changed in the object. */
   takeBack(participant: Participant): void {
-    for (;;) {
-      const top = this.#tops[this.#indexOf(participant)];
-      if (top === undefined) return;
-      this.#end(top);
-    }
+    while (this.has(participant)) this.#end(this.#tops[this.#indexOf(participant)]);
   }
 
   takeAllBack(): void {

@@ -10,10 +10,12 @@ import {
   streamsOf,
 } from '../records/record.ts';
 
+/** The same on every replica; undefined: the change did not ask for it. */
+export type Outcome = RecordOutcome | undefined;
+
 /** Gets the `index` of the change, since several may share it. */
 export interface ChangeCompletion {
-  /** The outcome is undefined if the change did not ask for it. It is the same on every replica. */
-  done(outcome: RecordOutcome | undefined, index?: number): void;
+  done(outcome: Outcome, index?: number): void;
   failed(error: unknown, index?: number): void;
 }
 

@@ -18,7 +18,7 @@ import { type CallSteps, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
-import { type LogClient, type Position, Settled } from '../records/log.ts';
+import { type Position, Settled } from '../records/log.ts';
 import {
   type Large,
   type ObjectRecord,
@@ -42,9 +42,6 @@ export interface OutboxWorld
   readonly growthOf: (records: readonly ObjectRecord[]) => number;
 }
 
-/** How a change has ended; undefined: it did not ask for that. */
-type Outcome = RecordOutcome | undefined;
-
 /** Changes that there is room for. `admission`: undefined where nothing had to be asked. */
 interface Admitted {
   readonly taken: Parcel;
@@ -60,7 +57,6 @@ export class Outbox {
   readonly bytesMax: number;
   /** Of this thread: each call is made under its present term. */
   readonly session: OutboxWorld['session'];
-  readonly #client: LogClient;
   readonly #world: OutboxWorld;
   readonly #waiting: ChangeQueue;
   readonly #appender: RecordAppender;
@@ -74,7 +70,6 @@ export class Outbox {
 
   constructor(world: OutboxWorld) {
     this.#world = world;
-    this.#client = world.client;
     this.bytesMax = world.room.changeBytesMax;
     this.#waiting = new ChangeQueue(world.client.memory.sizes.entryBytesMax);
     this.#appender = new RecordAppender(world.client);
@@ -106,7 +101,7 @@ export class Outbox {
     asksOutcome: boolean,
     bytes: number,
     term = this.session.term,
-  ): RecordOutcome | Settled<Outcome> | undefined {
+  ): RecordOutcome | Settled<RecordOutcome | undefined> | undefined {
     if (term < this.session.losses) return undefined;
     const isHeld = !asksOutcome || record.kind === RecordKind.COMMIT;
     const { position } = this.#world.playback;
@@ -118,7 +113,7 @@ export class Outbox {
     this.#number = number;
     if (sent.outcomes !== undefined) return sent.outcomes[0];
     if (!asksOutcome) return COMMITTED;
-    const outcome = new Settled<Outcome>();
+    const outcome = new Settled<RecordOutcome | undefined>();
     if (isHeld) holds.hold(position);
     const change = { record, bytes, asksOutcome, completion: outcome, index: 0, term };
     this.#run(this.#learn([change], number, sent.position, position));
@@ -329,7 +324,7 @@ export class Outbox {
 
   /** Appends the changes in one entry. Throws if they are not in the log, or may not be. */
   *#append({ taken, admission }: Admitted, number: number): CallSteps<Sent> {
-    const client = this.#client;
+    const { client } = this.#world;
     const { incarnation: writer } = client;
     const { changes, streams, isLarge, bytes } = taken;
     const parts: Position[] = [];
@@ -381,7 +376,7 @@ export class Outbox {
   /** If a part is missing, the whole change has no effect. */
   *#inParts(record: ObjectRecord, urgent: boolean, parts: Position[]): CallSteps<Large> {
     try {
-      return yield* ran(this.#client, this.#appender.inParts(record, urgent, parts));
+      return yield* ran(this.#world.client, this.#appender.inParts(record, urgent, parts));
     } catch (error) {
       throw isFull(error) || isExit(error) ? error : lost(error);
     }
@@ -389,7 +384,7 @@ export class Outbox {
 
   /** Where an entry is whose append has failed: a look at the position decides. Throws if it is not there. */
   *#found(number: number, error: unknown): CallSteps<Position> {
-    const client = this.#client;
+    const { client } = this.#world;
     const position = error instanceof TangoError ? error.position : undefined;
     // From a gateway, that is only where the entry may be at the earliest.
     if (position === undefined || client.gateway !== undefined) throw error;

@@ -6,13 +6,13 @@
 
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
-import { type RecordOutcome, resultOf } from '../base/playback-listener.ts';
+import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
 import { streamOf, type Update } from '../records/record.ts';
 import type { CallLine } from './call-line.ts';
-import type { Change } from './change-queue.ts';
+import type { Change, Outcome } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 import { TurnPromises } from './turn-promises.ts';
 
@@ -40,9 +40,6 @@ export interface PlainChange {
 
 /** Longer changes have a promise of their own. */
 const SHORT_BYTES_MAX = 4096;
-
-/** undefined: the result is not asked for. */
-type Outcome = RecordOutcome | undefined;
 
 export class PlainChanges {
   /** Something was called since a read last found all calls in effect: one load for most reads. */

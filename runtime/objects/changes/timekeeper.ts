@@ -17,15 +17,15 @@ const BACKLOG_PAUSE_MS = 1;
 const FAILURE_PAUSE_MS = 1000;
 
 export interface TimeWorld extends ThreadContext {
+  readonly transactions: Transactions;
   readonly hosted: {
     readonly isOpening: boolean;
-    get(id: ObjectId): { readonly object: unknown } | undefined;
+    readonly byId: ReadonlyMap<ObjectId, { readonly object: unknown }>;
   };
 }
 
 export class Timekeeper implements ObjectTime {
   readonly #world: TimeWorld;
-  readonly #transactions: Transactions;
   /** For each, when it may be swept again after a failure. */
   readonly #watched = new Map<Swept, number>();
   /** ViewTable.watches() at the last call of tend(). */
@@ -33,22 +33,21 @@ export class Timekeeper implements ObjectTime {
   /** The timer is set, or its look is under way. */
   #isLooking = false;
 
-  constructor(world: TimeWorld, transactions: Transactions) {
+  constructor(world: TimeWorld) {
     this.#world = world;
-    this.#transactions = transactions;
   }
 
   get body(): RunningBody | undefined {
-    return this.#transactions.current;
+    return this.#world.transactions.current;
   }
 
   get isReadOnly(): boolean {
-    return this.#transactions.isReadOnly;
+    return this.#world.transactions.isReadOnly;
   }
 
   now(): number {
     if (this.#world.playback.isApplying) return Number.NEGATIVE_INFINITY;
-    const { current } = this.#transactions;
+    const { current } = this.#world.transactions;
     if (current === undefined) return Date.now();
     // The attempt that sets a thread's first deadline began without a look at the clock.
     return (current.beganAt ??= Date.now());
@@ -61,11 +60,11 @@ export class Timekeeper implements ObjectTime {
   }
 
   inBackground(body: () => void, ended: (error?: unknown) => void): void {
-    this.#transactions.inBackground(body, ended);
+    this.#world.transactions.inBackground(body, ended);
   }
 
   watch(swept: Swept): void {
-    this.#transactions.clock ??= () => Date.now();
+    this.#world.transactions.clock ??= () => Date.now();
     this.#watched.set(swept, 0);
     this.#world.client.memory.views.addWatch();
     this.#lookIn(LOOK_MS);
@@ -96,7 +95,7 @@ export class Timekeeper implements ObjectTime {
     let endMs: number | undefined;
     for (const [swept, fromMs] of this.#watched) {
       // A view that is being opened is not yet at the position of the others.
-      const isHosted = hosted.get(swept.id)?.object === swept.object;
+      const isHosted = hosted.byId.get(swept.id)?.object === swept.object;
       if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
       else if (isHosted && fromMs <= performance.now()) {
         endMs ??= performance.now() + SWEEP_MS_MAX;

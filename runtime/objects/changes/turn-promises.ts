@@ -3,17 +3,15 @@
  * gets what follows from it: there may be thousands, and a closure for each costs more than the change.
  */
 
-import type { RecordOutcome } from '../base/playback-listener.ts';
 import { isRefusedByDisk, type KeptResults, type OpenGate } from '../records/log.ts';
-
-type Outcome = RecordOutcome | undefined;
+import type { Outcome } from './change-queue.ts';
 
 /** So that few of them are in more than one entry: the next one may have to wait for room. */
 const CHANGES_MAX = 128;
 
 export class TurnPromises {
   readonly #gate: OpenGate;
-  readonly kept: KeptResults | undefined;
+  readonly #kept: KeptResults | undefined;
   /** How many changes there are: the index of the next one. */
   count = 0;
   #left = 0;
@@ -33,12 +31,12 @@ export class TurnPromises {
   /** `kept`: undefined if nothing waits for a disk. */
   constructor(gate: OpenGate, kept: KeptResults | undefined) {
     this.#gate = gate;
-    this.kept = kept;
+    this.#kept = kept;
   }
 
   /** False once its changes have ended, or there are so many that they would wait for long. */
   takes(kept: KeptResults | undefined): boolean {
-    return this.#left > 0 && this.count < CHANGES_MAX && kept === this.kept;
+    return this.#left > 0 && this.count < CHANGES_MAX && kept === this.#kept;
   }
 
   /** The promise of the next change. */
@@ -58,8 +56,8 @@ export class TurnPromises {
   done(outcome: Outcome, index = 0): void {
     if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
     if (--this.#left !== 0) return;
-    if (this.kept === undefined || this.#isEarly) return this.#end();
-    this.kept.when((refusal) => {
+    if (this.#kept === undefined || this.#isEarly) return this.#end();
+    this.#kept.when((refusal) => {
       this.#refusal = refusal;
       this.#end();
     });
@@ -71,6 +69,6 @@ export class TurnPromises {
     const value = this.#outcomes?.[index];
     if (this.#errors?.has(index)) return this.#gate.failed(this.#errors.get(index));
     if (this.#refusal !== undefined) return this.#gate.failed(this.#refusal);
-    return this.#isEarly && this.kept ? this.kept.told(Promise.resolve(value)) : value;
+    return this.#isEarly && this.#kept ? this.#kept.told(Promise.resolve(value)) : value;
   };
 }

@@ -69,7 +69,7 @@ export class Checkpointer {
   readonly offers: StateOffers;
   readonly #world: CheckpointWorld;
   readonly #trims: boolean;
-  readonly #turns: CheckpointTurns;
+  readonly turns: CheckpointTurns;
   readonly #encoder: StateEncoder;
   readonly #appender: RecordAppender;
   readonly #relocation: Relocation;
@@ -97,7 +97,7 @@ export class Checkpointer {
     this.room = new Room(client);
     this.#encoder = new StateEncoder(world);
     this.#appender = new RecordAppender(client);
-    this.#turns = new CheckpointTurns(client, this.#appender);
+    this.turns = new CheckpointTurns(client, this.#appender);
     this.offers = new StateOffers(world, this.#appender, this.room);
     this.#relocation = new Relocation(client, playback.loader, this.room, this.#appender);
   }
@@ -109,13 +109,8 @@ export class Checkpointer {
     return needed;
   }
 
-  /** Another process writes a checkpoint, as far as this thread has played. */
-  get isElsewhere(): boolean {
-    return this.#turns.isElsewhere;
-  }
-
   checkpointed({ sections, covered }: CheckpointIndex): void {
-    this.#turns.checkpointed(covered);
+    this.turns.checkpointed(covered);
     this.#covered = Math.max(this.#covered, covered);
     this.#stateBytes = this.room.ofCheckpoint(sections.map(({ bytes }) => bytes));
   }
@@ -123,8 +118,8 @@ export class Checkpointer {
   /** This thread has played everything up to the mark at `position`, and nothing above it. */
   marked(mark: Mark, writer: number, position: Position): void {
     const { client } = this.#world;
-    if (mark.number === OtherMark.STILL_WRITING) return this.#turns.stillWriting(writer);
-    if (isOfCheckpoint(mark)) this.#turns.marked(writer, position);
+    if (mark.number === OtherMark.STILL_WRITING) return this.turns.stillWriting(writer);
+    if (isOfCheckpoint(mark)) this.turns.marked(writer, position);
     if (writer === client.incarnation) {
       if (mark.number !== this.#number) return;
       this.#atMark = this.#world.hosted.all();
@@ -278,7 +273,7 @@ export class Checkpointer {
   }
 
   #tryTake(takesOver = false): boolean {
-    if (this.#isEncoding || this.#turns.isElsewhere) return false;
+    if (this.#isEncoding || this.turns.isElsewhere) return false;
     const { incarnation, membership, memory } = this.#world.client;
     const keeps = (owner: number): boolean => !takesOver && membership.lives(owner);
     this.#isEncoding = memory.views.tryTake(Right.CHECKPOINT, incarnation, keeps);
@@ -365,10 +360,10 @@ export class Checkpointer {
       this.#heldAtMark = lowestHold();
       const record: Mark = { kind: RecordKind.MARK, number };
       const mark = yield* this.#appender.append([record], [CHECKPOINTS_ID]);
-      const saying = this.#turns.say(() => this.#number !== number);
+      const saying = this.turns.say(() => this.#number !== number);
       client.run(saying, { done: () => {}, failed: () => {} });
       yield* playback.playTo(mark + 1);
-      if (this.#turns.isElsewhere) throw overtakenError(mark);
+      if (this.turns.isElsewhere) throw overtakenError(mark);
       this.#offered = yield* this.offers.collect(mark);
       const late = yield* this.#companion(this.#missing(early.players), mark + 1);
       if (early.players.size > 0) yield* early.playTo(mark + 1);
@@ -398,10 +393,8 @@ export class Checkpointer {
     const turns = new Turns(client.context, Turns.SHORT_STEPS);
     for (const object of wanted) {
       if (turns.isOver()) yield* turns.next();
-      companion.host(
-        object,
-        hosted[this.#encoder.mute.has(object) ? 'recorded' : 'detached'](object),
-      );
+      const isMute = this.#encoder.mute.has(object);
+      companion.host(object, isMute ? hosted.recorded(object) : hosted.detached(object));
     }
     if (companion.players.size === 0) return companion;
     yield* companion.begin(position);

@@ -33,7 +33,7 @@ class Scene {
     const checkpointer = {
       room,
       offers: {},
-      isElsewhere: false,
+      turns: { isElsewhere: false },
       compact,
       takeNeeded: () => undefined,
     };

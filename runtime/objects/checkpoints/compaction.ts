@@ -273,7 +273,7 @@ export class Compaction {
   /** Whether a checkpoint that is under way may still make room, however slow the machine is. */
   #mayWait(waitedMs: number): boolean {
     if (waitedMs <= FULL_MS_MAX || this.#isRunning) return true;
-    return this.#checkpointer.isElsewhere || this.#writer !== 0;
+    return this.#checkpointer.turns.isElsewhere || this.#writer !== 0;
   }
 
   /** Incarnation of the thread that writes a checkpoint; 0: none, or it has died. */

@@ -12,7 +12,7 @@ import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { NO_STATES, Right, STATES_COMING } from '../../../shared-memory/view-table.ts';
 import type { Section } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
-import { type LogClient, type Position, type Procedure, pause } from '../records/log.ts';
+import { type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
@@ -29,7 +29,6 @@ const WHAT = 'a list for a checkpoint';
 
 export class StateOffers {
   readonly #world: CheckpointWorld;
-  readonly #client: LogClient;
   readonly #appender: RecordAppender;
   readonly #room: Room;
   readonly #encoder: StateEncoder;
@@ -39,7 +38,6 @@ export class StateOffers {
 
   constructor(world: CheckpointWorld, appender: RecordAppender, room: Room) {
     this.#world = world;
-    this.#client = world.client;
     this.#appender = appender;
     this.#room = room;
     this.#encoder = new StateEncoder(world);
@@ -47,7 +45,7 @@ export class StateOffers {
 
   /** BEFORE the mark. Asks for nothing if there are too many objects, or half of the log is in use. */
   *ask(objects: readonly ObjectId[]): Procedure<void> {
-    const { views } = this.#client.memory;
+    const { views } = this.#world.client.memory;
     const isSpacious = 2 * this.#room.free() >= this.#room.bytes;
     const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
     const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
@@ -58,7 +56,7 @@ export class StateOffers {
 
   /** AFTER the mark: what other threads offer of it. */
   *collect(mark: Position): Procedure<Map<ObjectId, Section>> {
-    const { memory, context } = this.#client;
+    const { memory, context } = this.#world.client;
     const begin = context.now();
     const found = new Map<ObjectId, Section>();
     const left = new Set<number>();
@@ -83,13 +81,13 @@ export class StateOffers {
 
   /** This thread's playback is at the mark of another one: it freezes what that one asks for. */
   marked(mark: Position, writer: number): void {
-    const { views } = this.#client.memory;
+    const { views } = this.#world.client.memory;
     // A checkpoint that has ended needs no states any more.
     const isWanted = views.owner(Right.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
     for (const object of this.#listAt<ObjectId>(isWanted ? views.wanted() : -1)) {
       const player = this.#encoder.hosted(object);
-      if (player?.writer === this.#client.incarnation) players.set(object, player);
+      if (player?.writer === this.#world.client.incarnation) players.set(object, player);
     }
     views.offer(this.#world.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
@@ -104,7 +102,7 @@ export class StateOffers {
         views.offer(this.#world.link.thread, mark, NO_STATES);
       }
     };
-    this.#client.run(this.#offer(mark), { done: ended, failed: ended });
+    this.#world.client.run(this.#offer(mark), { done: ended, failed: ended });
   }
 
   *#offer(mark: Position): Procedure<void> {
@@ -114,7 +112,8 @@ export class StateOffers {
     this.#room.checkCheckpoint(this.#room.ofCheckpoint(this.#encoder.sizes));
     const sections = yield* this.#appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
-    if (list.length === 1) this.#client.memory.views.offer(this.#world.link.thread, mark, list[0]);
+    if (list.length === 1)
+      this.#world.client.memory.views.offer(this.#world.link.thread, mark, list[0]);
   }
 
   /** Empty if `position` is below 0, or the list is trimmed or was never there. */

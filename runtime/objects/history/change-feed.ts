@@ -3,7 +3,7 @@
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeVerdicts } from '../base/checkpoint-index.ts';
-import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
+import type { DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects, HostingWorld } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Judge } from '../playback/judge.ts';
@@ -115,7 +115,6 @@ interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
 
 class ChangeSource implements FeedSource<Change>, StreamSet {
   readonly #world: PastWorld;
-  readonly #directory: Directory;
   readonly #from: ChangePlace;
   readonly #names: ReadonlySet<string> | undefined;
   readonly #entries: CommittedEntries;
@@ -125,7 +124,6 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   constructor(world: PastWorld, from: ChangePlace, names: ReadonlySet<string> | undefined) {
     this.#world = world;
-    this.#directory = world.directory;
     this.#from = from;
     this.#names = names;
     this.#entries = new CommittedEntries(world.client, from.position, names && this);
@@ -167,7 +165,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         // A thread that changed an object below had read the object's name there.
         await this.#learnNames(trimmed);
         // What was dropped there is forgotten, and so is whether the feed has reported its changes.
-        if (this.#directory.forgotten >= entries.position) throw error;
+        if (this.#world.directory.forgotten >= entries.position) throw error;
         await run(entries.passTrimmed(trimmed, this.#chosen()));
       }
     }
@@ -180,7 +178,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   /** All objects whose changes the feed may report. */
   #chosen(): ChosenObject[] {
-    const { entries, dropped } = this.#directory;
+    const { entries, dropped } = this.#world.directory;
     const names = this.#names;
     const all: ChosenObject[] = [];
     for (const [name, { id, since }] of entries) all.push({ name, id, since });
@@ -193,7 +191,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   /** Whether to look at the stream: also if its name is not known yet, since it may be among #names. */
   has(stream: StreamId): boolean {
-    const name = this.#directory.nameIn(stream);
+    const name = this.#world.directory.nameIn(stream);
     return name === undefined || this.#names?.has(name) !== false || this.#hasParts(stream);
   }
 
@@ -203,7 +201,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   #told(update: Update): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
-    const name = this.#directory.objectOf(object)?.name;
+    const name = this.#world.directory.objectOf(object)?.name;
     // An object without a name is the directory.
     if (isRelocation(update) || isDrop(update) || name === undefined) return [];
     const type = this.#world.hosted.typeOf(object);

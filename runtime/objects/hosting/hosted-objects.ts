@@ -53,7 +53,7 @@ export class HostedObjects {
   readonly #world: HostingWorld;
   /** Classes of which views can be made, by type name. */
   readonly #types: Map<string, ObjectType<unknown>>;
-  readonly #hosted = new Map<ObjectId, HostedObject>();
+  readonly byId = new Map<ObjectId, HostedObject>();
   readonly #opening = new Map<string, Promise<unknown>>();
 
   constructor(world: HostingWorld, types: readonly ObjectType<unknown>[]) {
@@ -61,20 +61,8 @@ export class HostedObjects {
     this.#types = new Map(types.map((type) => [typeNameOf(type), type]));
   }
 
-  get count(): number {
-    return this.#hosted.size;
-  }
-
   get isOpening(): boolean {
     return this.#opening.size > 0;
-  }
-
-  get(object: ObjectId): HostedObject | undefined {
-    return this.#hosted.get(object);
-  }
-
-  *players(): Iterable<readonly [ObjectId, ObjectPlayer]> {
-    for (const [object, { player }] of this.#hosted) yield [object, player];
   }
 
   /** Also those that are not open here. */
@@ -89,9 +77,9 @@ export class HostedObjects {
 
   /** The directory says that the object was dropped: calls on it fail from now on, and it costs nothing. */
   dropped(object: ObjectId, name: string): void {
-    const hosted = this.#hosted.get(object);
+    const hosted = this.byId.get(object);
     if (hosted === undefined) return;
-    this.#hosted.delete(object);
+    this.byId.delete(object);
     this.#world.playback.unhost(object);
     hosted.player.drop(droppedError(name));
     this.#world.sessions.unwatch(hosted.object);
@@ -123,7 +111,7 @@ export class HostedObjects {
   /** The view of a hosted object; undefined: it has none, or none that can be trusted. */
   healthy(object: ObjectId): ObjectPlayer | undefined {
     const player = this.#world.playback.players.get(object) as ObjectPlayer | undefined;
-    const hosted = this.#hosted.get(object)?.player;
+    const hosted = this.byId.get(object)?.player;
     return hosted?.failure() === undefined ? player : undefined;
   }
 
@@ -131,7 +119,7 @@ export class HostedObjects {
   detached(object: ObjectId): Player {
     const known = this.typeOf(object);
     // A view that has failed here would fail again.
-    if (known === undefined || this.#hosted.has(object)) return this.recorded(object);
+    if (known === undefined || this.byId.has(object)) return this.recorded(object);
     try {
       const name = this.#world.directory.objectOf(object)?.name ?? '';
       return detachedObject(known, object, name).player;
@@ -159,7 +147,7 @@ export class HostedObjects {
       entry = await directory.create(name, typeName, keepsReferences(type));
     }
     checkType(name, typeName, entry.type);
-    const known = this.#hosted.get(entry.id);
+    const known = this.byId.get(entry.id);
     if (known !== undefined) return sameObject(known, type, options);
     const { id, since } = entry;
     const { object, player } = await this.#replayed(type, { id, name, options }, since);
@@ -169,7 +157,7 @@ export class HostedObjects {
       this.#world.sessions.unwatch(object);
       return this.#open(type, name, options);
     }
-    this.#hosted.set(id, { type, options, name, object, player });
+    this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
     // What was written meanwhile is played in turns, not at once by the first read. That read reports errors.
     await this.#catchUp().catch(() => {});

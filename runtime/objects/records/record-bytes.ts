@@ -39,11 +39,6 @@ export class RecordReader {
     this.position = position;
   }
 
-  /** `bytes` may be used again afterwards. */
-  static copying(bytes: Uint8Array, position: Position): RecordReader {
-    return RecordReader.over(new Uint8Array(bytes), position);
-  }
-
   /** Reads from `bytes` directly, without a copy. */
   static over({ buffer, byteOffset, length }: Uint8Array, position: Position): RecordReader {
     const bytes = Buffer.from(buffer, byteOffset, length);

@@ -28,7 +28,8 @@ export function updateAt(from: RecordReader, update: number): Update {
   for (; update > 0; update--) skipUpdate(from);
   const start = from.at;
   skipUpdate(from);
-  return readUpdate(RecordReader.copying(from.bytes.subarray(start, from.at), from.position));
+  const copy = new Uint8Array(from.bytes.subarray(start, from.at));
+  return readUpdate(RecordReader.over(copy, from.position));
 }
 
 export function skipRecord(from: RecordReader): void {

@@ -123,8 +123,7 @@ export interface Large {
 
 /** At such a mark no checkpoint is taken. */
 export const OtherMark = {
-  /** Written by earlier versions, which asked for states without a checkpoint. */
-  STATES_ALONE: 0,
+  // 0 was written by earlier versions, which asked for states without a checkpoint.
   /** The writer's process still writes the checkpoint of its last mark. */
   STILL_WRITING: 1,
 } as const;
@@ -164,9 +163,9 @@ export const BATCH_RECORDS_MAX = 0xffff;
 /** What an entry with one part takes beside the part's bytes. */
 export const PART_OVERHEAD_BYTES = BATCH_HEADER_BYTES + 1 + 4;
 
-/** Throws ERR_CORRUPT if the bytes are not a record. */
+/** The record refers to the bytes. Throws ERR_CORRUPT if they are not a record. */
 export function decodeRecord(bytes: Uint8Array, position: Position): BatchRecord {
-  const from = RecordReader.copying(bytes, position);
+  const from = RecordReader.over(bytes, position);
   const record = readRecord(from);
   if (from.at !== from.end) throw from.corrupt('length');
   return record;
@@ -199,7 +198,7 @@ function commitBytes({ reads, updates }: Commit): number {
 
 /** `payload` may be used again afterwards. Throws ERR_CORRUPT if it is not that of such an entry. */
 export function decodeBatch(payload: Uint8Array, position: Position): RecordBatch {
-  return readBatch(RecordReader.copying(payload, position));
+  return readBatch(RecordReader.over(new Uint8Array(payload), position));
 }
 
 /** The records refer to the bytes. Throws ERR_CORRUPT. */

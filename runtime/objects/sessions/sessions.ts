@@ -12,17 +12,12 @@
  * Where processes share the log, the gateway of each looks instead, and tells all threads everywhere
  * (runtime/cluster/ended-threads.ts): only it knows when all that a thread had sent is in the log.
  */
-import {
-  firstIncarnation,
-  type ProcessTable,
-  processOf,
-} from '../../../shared-memory/process-table.ts';
+import { firstIncarnation, processOf } from '../../../shared-memory/process-table.ts';
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import { Stalls } from '../../../shared-memory/stalls.ts';
 import type { SessionLife } from '../../../shared-memory/survivors.ts';
-import type { ThreadIndex, ThreadTable } from '../../../shared-memory/thread-table.ts';
+import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
-import type { ViewTable } from '../../../shared-memory/view-table.ts';
 import { isCorrupt } from '../records/change-errors.ts';
 import type { LogClient } from '../records/log.ts';
 import { incarnationOf, numberOf, OwnSession, type SessionId } from './own-session.ts';
@@ -46,9 +41,7 @@ type Life = SessionLife | 'stalled';
 
 export class Sessions {
   readonly own: OwnSession;
-  readonly #table: ViewTable;
-  readonly #threads: ThreadTable;
-  readonly #processes: ProcessTable | undefined;
+  readonly #memory: LogClient['memory'];
   readonly #sync: () => Promise<unknown>;
   readonly #holders = new Set<SessionHolder>();
   /** Ends that are on their way to the log. */
@@ -60,9 +53,7 @@ export class Sessions {
   constructor(client: LogClient, thread: ThreadIndex, sync: () => Promise<unknown>) {
     const { memory, incarnation, times } = client;
     this.#sync = sync;
-    this.#table = memory.views;
-    this.#threads = memory.threads;
-    this.#processes = memory.processes;
+    this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
     this.#stalls = new Stalls(memory.views, times.sessionTimeoutMs);
   }
@@ -119,8 +110,8 @@ export class Sessions {
 
   /** The incarnations of all threads that this process has had so far. */
   ofProcess(): readonly [first: number, last: number] {
-    const last = this.#threads.numbered();
-    return [this.#processes === undefined ? 0 : firstIncarnation(processOf(last)), last];
+    const last = this.#memory.threads.numbered();
+    return [this.#memory.processes === undefined ? 0 : firstIncarnation(processOf(last)), last];
   }
 
   #begin(): void {
@@ -187,7 +178,7 @@ export class Sessions {
     if (this.#isLive(thread, session)) this.#stalls.tryEnd(thread, incarnationOf(session));
     if (this.#isLive(thread, session)) return false;
     // Another thread may have been faster, and have died before its notice.
-    this.#threads.notice();
+    this.#memory.threads.notice();
     return true;
   }
 
@@ -208,16 +199,16 @@ export class Sessions {
   }
 
   #isLive(thread: ThreadIndex, session: SessionId): boolean {
-    return this.#table.isLive(thread, numberOf(session));
+    return this.#memory.views.isLive(thread, numberOf(session));
   }
 
   /** What gateways have told; undefined: there are none. */
   #toldOf(session: SessionId): SessionLife | undefined {
-    return this.#processes?.lifeOf(incarnationOf(session), numberOf(session));
+    return this.#memory.processes?.lifeOf(incarnationOf(session), numberOf(session));
   }
 
   #threadOf(incarnation: number): ThreadIndex | undefined {
-    const threads = this.#threads;
+    const threads = this.#memory.threads;
     for (let thread = 0; thread < threads.count; thread++) {
       if (threads.incarnation(thread) !== incarnation) continue;
       return threads.state(thread) === ThreadState.ALIVE ? thread : undefined;
