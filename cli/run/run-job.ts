@@ -152,12 +152,11 @@ export abstract class RunJob<
   protected linkReport(own: Pick<LinkReport, 'verified' | 'rates' | 'details'>): LinkReport {
     const early = this.time.stoppedEarly ? ', stopped early' : '';
     const seconds = (this.time.elapsedMs / 1000).toFixed(1);
-    const latency = this.threads.latency();
-    const times = [50, 99, 99.9].map((percent) => latency.percentile(percent));
+    const times = [50, 99, 99.9, 100].map((percent) => this.threads.latency(percent));
     return {
       link: this.#link,
       load: `${seconds} s of load in ${count(this.#rounds, 'round')}${early}`,
-      latency: [...times, latency.max].map((time) => humanise(time, 'ns')),
+      latency: times.map((time) => humanise(time, 'ns')),
       events: this.faults.inflicted,
       spared: this.faults.spared,
       ...own,

@@ -8,7 +8,7 @@ import {
   CounterTable,
   type CounterValues,
 } from '../../shared-memory/counters.ts';
-import { type Histogram, newHistogram } from '../../shared-memory/histogram.ts';
+import { newLatencies, percentileOf } from './latencies.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './silences.ts';
 
@@ -41,7 +41,7 @@ export class RunThreads<
   readonly #threads: RunThread<Control>[];
   readonly #counters: CounterTable<Names>;
   readonly #counterBytes: SharedArrayBuffer;
-  readonly #latencies: readonly Histogram[];
+  readonly #latencies: readonly Float64Array[];
   /** Acknowledgements of all threads. */
   readonly marks = new ServiceMarks();
   /** What a thread threw outside its answers: why it has exited. */
@@ -52,7 +52,7 @@ export class RunThreads<
     this.#options = options;
     this.#counterBytes = allocateCounters(names, threads);
     this.#counters = new CounterTable(names, this.#counterBytes);
-    this.#latencies = Array.from({ length: threads }, newHistogram);
+    this.#latencies = Array.from({ length: threads }, newLatencies);
     this.#threads = Array.from({ length: threads }, (_, thread) => this.#start(thread));
   }
 
@@ -82,11 +82,9 @@ export class RunThreads<
     return this.#counters.sum();
   }
 
-  /** Latencies of all threads, merged. */
-  latency(): Histogram {
-    const all = newHistogram();
-    for (const one of this.#latencies) all.add(one);
-    return all;
+  /** A percentile over all threads, in nanoseconds. */
+  latency(percent: number): number {
+    return percentileOf(this.#latencies, percent);
   }
 
   /** Ends a thread, whatever it is doing; settles after its last instruction. Then a successor may start. */

@@ -3,7 +3,7 @@ import { type MessagePort, workerData } from 'node:worker_threads';
 import { exposeControl } from '../../actors/control.ts';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
 import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
-import { type Histogram, recordMs } from '../../shared-memory/histogram.ts';
+import { recordLatency } from './latencies.ts';
 import { ServiceMarks } from './silences.ts';
 
 /** The startup message. */
@@ -12,7 +12,7 @@ export interface RunThreadData<Workload> {
   readonly workload: Workload;
   readonly thread: number;
   readonly counters: SharedArrayBuffer;
-  readonly latency: Histogram;
+  readonly latency: Float64Array;
   readonly marks: SharedArrayBuffer;
   readonly control: MessagePort;
 }
@@ -23,7 +23,7 @@ export interface LoadParts<Workload, Name extends string> {
   readonly workload: Workload;
   readonly thread: number;
   readonly counters: Counters<Name>;
-  readonly latency: Histogram;
+  readonly latency: Float64Array;
   readonly marks: ServiceMarks;
 }
 
@@ -68,7 +68,7 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
   /** Something was acknowledged that began at `startMs`. */
   protected acknowledged(startMs: number): void {
     const nowMs = performance.now();
-    recordMs(this.parts.latency, nowMs - startMs);
+    recordLatency(this.parts.latency, nowMs - startMs);
     this.parts.marks.mark(nowMs);
   }
 }

@@ -1,0 +1,24 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { newLatencies, percentileOf, recordLatency } from './latencies.ts';
+
+const latencies = suite('latencies');
+
+latencies('percentiles cover what all threads have recorded in their clones', () => {
+  const threads = [newLatencies(), newLatencies()];
+  assert.is(percentileOf(threads, 50), 0);
+  const clones = structuredClone(threads);
+  for (let ms = 1; ms <= 100; ms++) recordLatency(clones[ms % 2], ms);
+  for (const percent of [1, 50, 99, 100]) {
+    assert.ok(Math.abs(percentileOf(threads, percent) / 1e6 / percent - 1) < 0.003, `${percent}`);
+  }
+});
+
+latencies('a time out of range counts as the nearest one in it', () => {
+  const counts = newLatencies();
+  for (const ms of [0, 1e9]) recordLatency(counts, ms);
+  assert.is(percentileOf([counts], 50), 1);
+  assert.ok(percentileOf([counts], 100) > 1e12);
+});
+
+latencies.run();
