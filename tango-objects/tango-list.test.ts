@@ -241,4 +241,13 @@ lists('a feed tells each change', async () => {
   ]);
 });
 
+lists('the error for an index outside the list has the caller in its stack', async () => {
+  const { list } = await twoLists(1);
+  const awaitingCaller = async () => void (await list.set(3, 0));
+  const blockingCaller = async () => void list.setSync(3, 0);
+  for (const caller of [awaitingCaller, blockingCaller]) {
+    assert.match(`${await caller().catch(({ stack }: Error) => stack)}`, caller.name);
+  }
+});
+
 lists.run();

@@ -35,6 +35,15 @@ const SLICE_KEYS_MAX = 64;
 /** How many elements a search or an iteration takes out of the tree at a time. */
 const READ_AT_ONCE = 128;
 
+/** The result of a change whose index was outside the list. An error made there would lack the caller. */
+class Outside {
+  readonly length: number;
+
+  constructor(length: number) {
+    this.length = length;
+  }
+}
+
 /**
  * Reading or changing one element is O(log n), a slice takes that plus its length, and iteration is O(n).
  * What conflicts in transactions is in docs/objects.md. Errors: see TangoObject.
@@ -268,8 +277,8 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  #makeAt(operation: AtIndex<T>): Kept<T> | TangoError | undefined {
-    if (!this.#isWithin(operation)) return this.#outside(operation[1]);
+  #makeAt(operation: AtIndex<T>): Kept<T> | Outside | undefined {
+    if (!this.#isWithin(operation)) return new Outside(this.#elements.length);
     const [kind, index, value] = operation;
     if (kind === DELETE) return this.#elements.delete(index);
     if (kind === SET) this.#elements.set(index, keep(value as T));
@@ -284,7 +293,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   #changedAt<R>(operation: AtIndex<T>, keys: readonly unknown[]): Promise<R> {
     if (this.#binding.isInBody()) return Promise.resolve(this.#changeAt<R>(operation, keys));
-    return this.change<Kept<R>>(operation, keys).then(ownCopyOf);
+    return this.change(operation, keys).then((result) => this.#within<R>(operation[1], result));
   }
 
   /** In a body the change is refused BEFORE it is part of the transaction. */
@@ -293,13 +302,18 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
       this.check(operation);
       if (operation[0] === SET) this.#readElement(operation[1]);
       else this.ready();
-      if (!this.#isWithin(operation)) throw this.#outside(operation[1]);
+      if (!this.#isWithin(operation)) throw this.#outside(operation[1], this.#elements.length);
     }
-    return ownCopyOf(this.changeSync<Kept<R>>(operation, keys));
+    return this.#within<R>(operation[1], this.changeSync(operation, keys));
   }
 
-  #outside(index: number): TangoError {
-    const text = `index must be within the list: index=${index}, length=${this.#elements.length}`;
+  #within<R>(index: number, result: unknown): R {
+    if (result instanceof Outside) throw this.#outside(index, result.length);
+    return ownCopyOf(result as Kept<R>);
+  }
+
+  #outside(index: number, length: number): TangoError {
+    const text = `index must be within the list: index=${index}, length=${length}`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, { object: this.name });
   }
 
