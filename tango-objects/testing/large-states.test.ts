@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { detachedObject } from '../../runtime/objects/base/detached-binding.ts';
 import {
   encodeFrozen,
+  type FrozenState,
   joinedPieces,
   lowestOfState,
   RecordedHistory,
@@ -432,5 +433,58 @@ function readInPieces(state: Uint8Array, bytes: number): unknown[] {
   reader.checkEnd();
   return found;
 }
+
+/** An application's class that records how its frozen states are used. */
+class Thawing extends TangoObject<number> {
+  static readonly typeName = 'Thawing';
+  steps = '';
+  isFailing = false;
+  #sum = 0;
+
+  add(amount: number): Promise<number> {
+    return this.update(amount);
+  }
+
+  protected apply(amount: number): number {
+    return (this.#sum += amount);
+  }
+
+  protected checkpoint(): number {
+    return this.#sum;
+  }
+
+  protected restore(sum: number): void {
+    this.#sum = sum;
+  }
+
+  protected override freeze(): FrozenState {
+    this.steps += 'freeze ';
+    return { slices: this.#slices(this.#sum), thaw: () => this.#thaw() };
+  }
+
+  *#slices(sum: number): Iterable<number> {
+    yield sum;
+    this.steps += 'read ';
+    if (this.isFailing) throw new Error('the next slice fails');
+  }
+
+  *#thaw(): Iterable<void> {
+    yield;
+    this.steps += 'thaw ';
+  }
+}
+
+large("an application's frozen state is thawed once after use, even if a slice fails", async () => {
+  const tango = await logs.open();
+  for (const isFailing of [false, true]) {
+    const object = await tango.object(Thawing, `failing: ${isFailing}`);
+    await object.add(5);
+    Object.assign(object, { steps: '', isFailing });
+    await tango.forget(await tango.checkpoint());
+    assert.match(object.steps, /^(freeze read thaw )+$/);
+    const late = await logs.attach(tango);
+    assert.is(await (await late.object(Thawing, object.name)).add(1), 6);
+  }
+});
 
 large.run();
