@@ -35,6 +35,7 @@ import { experiment as elements } from './objects/elements.bench.ts';
 import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as ledgers } from './objects/ledgers.bench.ts';
+import { experiment as plainLoops } from './objects/plain-loops.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as service } from './service/service.bench.ts';
@@ -74,6 +75,7 @@ export const experiments: readonly Experiment[] = [
   objects,
   elements,
   expiry,
+  plainLoops,
   namespace,
   ledgers,
   pool,

@@ -136,6 +136,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   ],
   service: ['requests, cold', 'requests, warm'],
   ledgers: ['append', 'read'],
+  'plain-loops': ['turn'],
   adapters: ['both'],
   pool: ['empty task', 'task with a transaction'],
   redis: ['get', 'set', 'increment', 'job'],

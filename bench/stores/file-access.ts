@@ -12,6 +12,8 @@ export interface FilePlace {
   readonly store: 'lmdb' | 'sqlite';
   readonly path: string;
   readonly isOnDisk: boolean;
+  /** Its keys are strings, whatever the types of the calls say. */
+  readonly hasTextKeys?: boolean;
 }
 
 export interface FileStore extends AsyncDisposable {
@@ -64,12 +66,12 @@ const MAP_BYTES = 2 ** 33;
 /** Has the key of the next value that is pushed: integers as keys have no range backwards in lmdb 3.5. */
 const NEXT = 2 ** 32 - 1;
 
-function openLmdb({ path, isOnDisk }: FilePlace): FileStore {
+function openLmdb({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
   // Its own default tells of a write before it is on the disk.
   const options = { path, noSubdir: true, noSync: !isOnDisk, overlappingSync: false };
   const database = (loadPeer('lmdb') as Lmdb).open({
     ...options,
-    keyEncoding: 'uint32',
+    keyEncoding: hasTextKeys ? 'ordered-binary' : 'uint32',
     mapSize: MAP_BYTES,
   });
   let isInBody = false;
@@ -150,12 +152,15 @@ type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase
 /** Longer than any wait for another thread's write; one that gives up would be cheap. */
 const BUSY_MS_MAX = 60_000;
 
-function openSqlite({ path, isOnDisk }: FilePlace): FileStore {
+function openSqlite({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
   const Database = loadPeer('better-sqlite3') as Sqlite;
   const database = new Database(path, { timeout: BUSY_MS_MAX });
   database.pragma('journal_mode = WAL');
   database.pragma(`synchronous = ${isOnDisk ? 'FULL' : 'OFF'}`);
-  database.exec('CREATE TABLE IF NOT EXISTS pairs (key INTEGER PRIMARY KEY, value INTEGER)');
+  const [type, layout] = hasTextKeys ? ['TEXT', 'WITHOUT ROWID'] : ['INTEGER', ''];
+  database.exec(
+    `CREATE TABLE IF NOT EXISTS pairs (key ${type} PRIMARY KEY, value INTEGER) ${layout}`,
+  );
   const get = database.prepare('SELECT value FROM pairs WHERE key = ?').pluck();
   const put = database.prepare('INSERT OR REPLACE INTO pairs VALUES (?, ?)');
   const remove = database.prepare('DELETE FROM pairs WHERE key = ?');

@@ -6,6 +6,8 @@ import type { TangoPlace } from './tango-access.ts';
 export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
+  /** Returns a promise; undefined: the store only blocks. */
+  readonly setSoon: ((key: number, value: number) => unknown) | undefined;
   /** Serializable. The body may run again. */
   transact(body: () => void): void;
 }
@@ -22,6 +24,7 @@ export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
   return {
     get: (key) => blocking.get(key) as number | undefined,
     set: (key, value) => void blocking.put(key, value),
+    setSoon: store.awaited?.put,
     transact,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
@@ -32,6 +35,7 @@ export async function pairsIn(tango: Tango, options?: typeof TRY_ON): Promise<Pa
   return {
     get: (key) => map.get(key),
     set: (key, value) => map.setSync(key, value),
+    setSoon: (key, value) => map.set(key, value),
     transact: (body) => tango.transactSync(body, options),
     [Symbol.asyncDispose]: () => tango.close(),
   };
