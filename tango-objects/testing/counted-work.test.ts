@@ -32,9 +32,10 @@ async function workOf(call: () => unknown): Promise<Work> {
     loaded++;
     return tryLoad.apply(this, args);
   };
-  ValueDecoder.prototype.decode = function (bytes, start, end) {
-    decoded += end - start;
-    return decode.call(this, bytes, start, end);
+  ValueDecoder.prototype.decode = function (bytes, start, end, first) {
+    // With `first` it reads a few properties, however long the value is.
+    if (first === undefined) decoded += end - start;
+    return decode.call(this, bytes, start, end, first);
   };
   try {
     await call();

@@ -376,9 +376,12 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['tango-objects/tango-lock', 'as many holders as permits'],
   },
   {
-    what: 'checkpoints are compared with a later trim mark',
+    what: 'checkpoints are compared with a later trim mark, and only once',
     file: 'runtime/objects/playback/playback',
-    edits: [['all.furthest(', 'all.from(this.#client.memory.sequencer.trimMark()).furthest(']],
+    edits: [
+      ['all.furthest(', 'all.from(this.#client.memory.sequencer.trimMark()).furthest('],
+      ['trimmed === caughtUpAt', 'true'],
+    ],
     seenBy: ['tango-objects/testing/checkpoint-rules', 'its trim overtake it'],
   },
   {

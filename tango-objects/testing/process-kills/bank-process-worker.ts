@@ -137,10 +137,17 @@ async function work(bank: KeptBank, order: ThreadOrder, isOver: () => boolean): 
   // The owner's thread must not block while a journal is about to start.
   const blocks = thread > 0 || order.journalMs === 0;
   const works = tellers.map((teller) => {
-    return bank.work(teller, new Random(seed).fork(teller), { blocks, isOver });
+    return bank
+      .work(teller, new Random(seed).fork(teller), { blocks, isOver })
+      .catch(unlessJournalAway);
   });
   await Promise.all(works);
 }
 
 if (isMainThread) void runProcess(JSON.parse(process.argv[2]) as ProcessOrder);
 else void runThread(workerData as ThreadOrder, parentPort as MessagePort);
+
+/** As in trimmed(): a read of the owner waits for its earlier changes. That client ends, as if killed. */
+function unlessJournalAway(error: Error): void {
+  if (!error.message.startsWith('the journal starts again')) throw error;
+}
