@@ -1,6 +1,6 @@
 /** What both rate limiters keep: a count per key, whose deadline is the end of its window. */
 import { TangoError } from '../index.ts';
-import { type AnyMap, transact, ttlOf } from './maps.ts';
+import { type AnyMap, isInBody, transact, ttlOf } from './maps.ts';
 import { Rounds } from './rounds.ts';
 
 export interface Hits {
@@ -28,7 +28,10 @@ export class HitCounts {
 
   constructor(map: AnyMap<string, number>) {
     this.#map = map;
-    this.#rounds = new Rounds(map, (calls) => void this.#run(calls));
+    this.#rounds = new Rounds(
+      () => isInBody(map),
+      (calls) => void this.#run(calls),
+    );
   }
 
   /** Atomic. Resolves to what `step` has returned. */

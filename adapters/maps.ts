@@ -34,6 +34,12 @@ export function transactSync<K, V, T>(map: AnyMap<K, V>, body: () => T): T {
   return map['transactSync'](body);
 }
 
+/** Whether a change of `map` would become a part of a transaction that is running. */
+export function isInBody<K, V>(map: AnyMap<K, V>): boolean {
+  // biome-ignore lint/complexity/useLiteralKeys: as above
+  return map['isInBody'];
+}
+
 /** The nearest `ttlMs` that a map takes: packages also pass zero, fractions and Infinity. */
 export function ttlOf(ms: number): number {
   return Math.min(Math.max(Math.ceil(ms), 1), TTL_MS_MAX);

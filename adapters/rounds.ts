@@ -12,20 +12,20 @@ const CHARACTERS_MAX = 4096;
 const CHARACTERS_PER_CALL = 16;
 
 export class Rounds<Call extends { readonly key: string }> {
-  readonly #map: { readonly isInBody: boolean };
+  readonly #isInBody: () => boolean;
   readonly #run: (calls: readonly Call[]) => void;
   #calls: Call[] = [];
   #characters = 0;
 
   /** `run` gets the calls of a round, in order, and must not throw. */
-  constructor(map: { readonly isInBody: boolean }, run: (calls: readonly Call[]) => void) {
-    this.#map = map;
+  constructor(isInBody: () => boolean, run: (calls: readonly Call[]) => void) {
+    this.#isInBody = isInBody;
     this.#run = run;
   }
 
   /** A call in the body of a transaction belongs to that, and to no round. */
   add(call: Call): void {
-    if (this.#map.isInBody) return this.#run([call]);
+    if (this.#isInBody()) return this.#run([call]);
     const characters = CHARACTERS_PER_CALL + call.key.length;
     // BEFORE it joins: a key that is too long fails alone.
     if (this.#characters + characters > CHARACTERS_MAX) this.end();
@@ -38,7 +38,7 @@ export class Rounds<Call extends { readonly key: string }> {
     const calls = this.#calls;
     if (!calls.some((call) => key === undefined || call.key === key)) return;
     // The transaction may be taken back, and these calls are no part of it.
-    if (this.#map.isInBody) return;
+    if (this.#isInBody()) return;
     this.#calls = [];
     this.#characters = 0;
     this.#run(calls);

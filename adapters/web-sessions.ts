@@ -1,6 +1,6 @@
 /** What both session stores keep: JSON under the id of a session, for as long as its cookie is valid. */
 
-import { type AnyMap, checkMap, type GivenMap, invalid, ttlOf } from './maps.ts';
+import { type AnyMap, checkMap, type GivenMap, invalid, isInBody, ttlOf } from './maps.ts';
 import { Rounds } from './rounds.ts';
 
 export interface SessionStoreOptions {
@@ -22,9 +22,12 @@ export class WebSessions<Session extends WebSession> {
 
   constructor(map: GivenMap<string, string>, options: SessionStoreOptions = {}) {
     this.#map = checkMap<string, string>(map);
-    this.#rounds = new Rounds(this.#map, (calls) => {
-      for (const call of calls) call.begin();
-    });
+    this.#rounds = new Rounds(
+      () => isInBody(this.#map),
+      (calls) => {
+        for (const call of calls) call.begin();
+      },
+    );
     if (typeof options !== 'object' || options === null) {
       throw invalid('options', options, 'an object');
     }

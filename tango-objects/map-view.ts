@@ -77,7 +77,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** @internal Whether a change would become a part of a transaction that is running. */
-  get isInBody(): boolean {
+  protected get isInBody(): boolean {
     return this.#binding.isInBody();
   }
 

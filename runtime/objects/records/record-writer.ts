@@ -138,7 +138,8 @@ function written(
   if (to.at + most > to.limit) to.renew(most, 0);
   const { bytes, fields, at: first } = to;
   bytes[to.at++] = RecordKind.UPDATE;
-  to.object(object);
+  if (object < GENERATION) fields.setUint32((to.at += 4) - 4, object, true);
+  else to.object(object);
   fields.setUint32(to.at, keys.length, true);
   to.at += 4;
   for (let i = 0; i < keys.length; i++) to.key(keys[i]);
