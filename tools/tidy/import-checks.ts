@@ -41,6 +41,7 @@ const TEST_FOLDERS: readonly string[] = [
 const ENTRIES: ReadonlySet<string> = new Set([
   INDEX,
   'bench/tangolog.ts',
+  'tools/build/join.ts',
   'tools/test-runner/run-tests.ts',
 ]);
 
