@@ -7,7 +7,7 @@
 
 import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
-import { encodeStreamHeader } from '../shared-memory/stream-header.ts';
+import { linkIntoStream } from '../shared-memory/stream-header.ts';
 import type { Actor, ActorContext } from './actor.ts';
 import { STREAMS_PER_ENTRY_MAX } from './config.ts';
 import { Message, MessageType } from './message.ts';
@@ -140,7 +140,7 @@ export class SequencerSteps {
     }
     if (record < 0) earlier[0] = memory.firstEarlier();
     reply.position = memory.tail();
-    encodeStreamHeader(reply.extra, 0, request.extra[0], reply.position, earlier);
+    linkIntoStream(reply.extra, 0, request.extra[0], reply.position, earlier);
     reply.extraCount = memory.headerWords;
   }
 }

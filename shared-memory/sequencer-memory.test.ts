@@ -21,8 +21,14 @@ function positionsOf(memory: SequencerMemory, record: number): number[] {
 
 function add(memory: SequencerMemory, stream: number, ...positions: number[]): number {
   const record = memory.findStream(stream, true);
-  for (const position of positions) memory.pushStreamPosition(record, position);
+  if (positions.length > 0) memory.setStreamPositions(record, positions.toReversed());
   return record;
+}
+
+/** `position` is the tail, or above it. */
+function grant(memory: SequencerMemory, stream: number, position: number): void {
+  memory.setTail(position);
+  assert.is(memory.grantNext([stream], 1, new Int32Array(memory.headerWords), 0), position);
 }
 
 sequencer('serves no thread in fresh memory', () => {
@@ -177,7 +183,7 @@ sequencer('keeps the latest K positions of a stream, latest first', () => {
     assert.equal(positionsOf(memory, record), new Array(k).fill(-1));
     const pushed: number[] = [];
     for (let i = 0; i < 2 * k; i++) {
-      memory.pushStreamPosition(record, i * 2 ** 30);
+      grant(memory, 3, i * 2 ** 30);
       pushed.unshift(i * 2 ** 30);
       const expected = [...pushed, ...new Array(k).fill(-1)].slice(0, k);
       assert.equal(positionsOf(memory, record), expected);
@@ -237,7 +243,7 @@ sequencer(
     assert.is(memory.firstEarlier(), 2 ** 35 - 1);
     const record = add(memory, 1);
     assert.equal(positionsOf(memory, record), [2 ** 35 - 1, -1, -1, -1]);
-    memory.pushStreamPosition(record, 2 ** 35 + 4);
+    grant(memory, 1, 2 ** 35 + 4);
     assert.equal(positionsOf(memory, record), [2 ** 35 + 4, 2 ** 35 - 1, -1, -1]);
     memory.resetStreams(1);
     assert.equal(positionsOf(memory, add(memory, 1)), [0, -1, -1, -1]);
@@ -284,7 +290,7 @@ sequencer('believes in no bucket of an adding that was not finished', () => {
 
 type Step =
   | { readonly kind: 'find'; readonly stream: number; readonly add: boolean }
-  | { readonly kind: 'push'; readonly stream: number; readonly position: number }
+  | { readonly kind: 'push'; readonly stream: number; readonly gap: number }
   | { readonly kind: 'set'; readonly stream: number; readonly positions: readonly number[] }
   | { readonly kind: 'reset'; readonly historyStart: number };
 
@@ -300,7 +306,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
   {
     weight: 8,
-    arbitrary: fc.record({ kind: fc.constant('push'), stream: anyStream, position: anyPosition }),
+    arbitrary: fc.record({ kind: fc.constant('push'), stream: anyStream, gap: fc.nat(100) }),
   },
   {
     weight: 2,
@@ -352,8 +358,9 @@ function take(memory: SequencerMemory, model: Model, step: Step): void {
   const before = model.streams.get(step.stream);
   if (before === undefined) return;
   if (step.kind === 'push') {
-    memory.pushStreamPosition(record, step.position);
-    model.streams.set(step.stream, padded([step.position, ...before]));
+    const position = memory.tail() + step.gap;
+    grant(memory, step.stream, position);
+    model.streams.set(step.stream, padded([position, ...before]));
   } else if (step.kind === 'set') {
     memory.setStreamPositions(record, step.positions);
     model.streams.set(step.stream, padded(step.positions));

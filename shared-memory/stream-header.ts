@@ -20,10 +20,10 @@ const ABSOLUTE_BIT = 1 << 31;
 export const STREAM_MASK = 0x7fff_ffff;
 
 /**
- * Writes the header of `stream` for an entry at `position` to `words` at `at`. The `k` values of `earlier`
- * from `first` on are the earlier positions of the stream, latest first, or -1.
+ * Writes the header of `stream` for an entry at `position` to `words` at `at`, and makes that position the
+ * latest one. The `k` values of `earlier` from `first` on are the stream's positions, latest first, or -1.
  */
-export function encodeStreamHeader(
+export function linkIntoStream(
   words: Int32Array,
   at: number,
   stream: number,
@@ -32,21 +32,24 @@ export function encodeStreamHeader(
   first = 0,
   k = earlier.length,
 ): void {
-  if (earlier[first] >= 0 && position - earlier[first] > DISTANCE_MAX) {
-    words[at] = stream | ABSOLUTE_BIT;
-    for (let i = 0; i < k / 4; i++) {
-      words[at + 1 + 2 * i] = (earlier[first + i] + 1) | 0;
-      words[at + 2 + 2 * i] = highWord(earlier[first + i] + 1);
-    }
-    return;
-  }
   words[at] = stream;
-  for (let i = 0; i < k; i++) {
-    const before = earlier[first + i];
-    let distance = before < 0 ? NONE : position - before;
-    if (distance > DISTANCE_MAX) distance = UNKNOWN;
-    const word = at + 1 + (i >> 1);
-    words[word] = (i & 1) === 0 ? distance : words[word] | (distance << 16);
+  for (let i = first, word = at, later = position; i < first + k; i += 2) {
+    const near = earlier[i];
+    const far = earlier[i + 1];
+    earlier[i] = later;
+    earlier[i + 1] = near;
+    later = far;
+    const low = near < 0 ? NONE : position - near;
+    const high = far < 0 ? NONE : position - far;
+    words[++word] =
+      (low > DISTANCE_MAX ? UNKNOWN : low) | ((high > DISTANCE_MAX ? UNKNOWN : high) << 16);
+  }
+  const before = earlier[first + 1];
+  if (position - before <= DISTANCE_MAX || before < 0) return;
+  words[at] = stream | ABSOLUTE_BIT;
+  for (let i = 1; i <= k / 4; i++) {
+    words[at + 2 * i - 1] = (earlier[first + i] + 1) | 0;
+    words[at + 2 * i] = highWord(earlier[first + i] + 1);
   }
 }
 

@@ -132,6 +132,11 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       checkVersion(operation[3]);
   }
 
+  /** @internal A class of the application may have a hasEffect() of its own. */
+  protected override mayLackEffect(operation: Operation<K>): boolean {
+    return operation[0] !== SET || this.hasEffect !== MapView.prototype.hasEffect;
+  }
+
   /** Here and in apply(), lists are read by index: until that is compiled, iterators cost more than calls. */
   protected override hasEffect(operation: Operation<K>): boolean {
     const entries = this.stored;

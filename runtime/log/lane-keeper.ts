@@ -32,8 +32,10 @@ export class LaneKeeper {
     urgent: boolean,
     kind: EntryKind,
     seen?: number,
+    only?: number,
   ): number {
-    if (payload.length > PAYLOAD_BYTES_MAX) return DECLINED;
+    const { length } = payload;
+    if (length > PAYLOAD_BYTES_MAX) return DECLINED;
     const client = this.#client;
     const { counters, flight } = client;
     const sequence = client.sequence + 1;
@@ -41,9 +43,12 @@ export class LaneKeeper {
     let position = DECLINED;
     flight.enter();
     try {
-      position = this.#lane?.append(payload, streams, urgent, kind, sequence, seen) ?? DECLINED;
+      position =
+        this.#lane?.append(payload, streams, urgent, kind, sequence, seen, only) ?? DECLINED;
       if (position === DECLINED) {
-        position = this.#look()?.append(payload, streams, urgent, kind, sequence, seen) ?? DECLINED;
+        if (only !== undefined && !client.memory.sequencer.isTail(only)) return DECLINED;
+        position =
+          this.#look()?.append(payload, streams, urgent, kind, sequence, seen, only) ?? DECLINED;
       }
     } catch (error) {
       // The caller's stack may be full. The entry may be in the log: no other one gets its number.
@@ -61,7 +66,7 @@ export class LaneKeeper {
     for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % NEWS_STREAMS);
     client.memory.views.ring(news);
     counters.appends++;
-    counters.appendedBytes += payload.length;
+    counters.appendedBytes += length;
     if (begunMs !== undefined) counters.timed(client.context.now() - begunMs);
     return position;
   }

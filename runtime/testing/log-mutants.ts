@@ -155,16 +155,21 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     file: 'shared-memory/sequencer-memory',
     edits: [
       [
-        'this.pushStreamPosition(found[i], position);',
-        'if (i !== 1) this.pushStreamPosition(found[i], position);',
+        'position, this.#records, latest',
+        'position, i === 1 ? this.#records.slice() : this.#records, latest',
       ],
     ],
     seenBy: seedsFrom(2),
   },
   {
     what: 'a header lacks the latest position of its stream',
-    file: 'shared-memory/sequencer-memory',
-    edits: [['position, records, latest, k);', 'position, records, latest + 1, k);']],
+    file: 'shared-memory/stream-header',
+    edits: [
+      [
+        'const low = near < 0 ? NONE : position - near;',
+        'const low = far < 0 ? NONE : position - far;',
+      ],
+    ],
     seenBy: seedsFrom(7),
   },
   {

@@ -13,6 +13,8 @@ import type { Participant } from './trials.ts';
 /** The view of an object, for playback and for transactions. */
 export interface ObjectPlayer extends Player, Participant {
   freeze(): FrozenBytes;
+  /** False: it has an effect on every view, so what other threads have changed does not matter. */
+  mayLackEffect(operation: unknown): boolean;
   /** Why the view can no longer be trusted; undefined: it can. */
   failure(): TangoError | undefined;
   /** From now on every read throws `error`. */

@@ -66,6 +66,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       begin: () => this.#begin(),
       make: (update) => this.#play(update, new TrialContext(update), true),
       hasEffect: this.#hasEffect,
+      mayLackEffect: (operation) => this.mayLackEffect(operation as Operation),
     });
   }
 
@@ -84,6 +85,11 @@ export abstract class ReplicatedObject<Operation = unknown> {
    * appended, and the caller gets what apply() returns. May depend on what the change names as its keys.
    */
   protected hasEffect?(operation: Operation): boolean;
+
+  /** @internal See ObjectPlayer. */
+  protected mayLackEffect(_operation: Operation): boolean {
+    return this.hasEffect !== undefined;
+  }
 
   /** The whole state as a value, from which restore() makes the same view. */
   protected abstract checkpoint(): unknown;
@@ -351,17 +357,18 @@ export abstract class ReplicatedObject<Operation = unknown> {
       // Encoded immediately: what checkpoint() returns may be the view's own, and change with it.
       return { pieces: [encodeState(this.checkpoint(), what, this.references?.())] };
     }
-    const { slices, references = this.references?.() ?? [], thaw } = frozen;
+    const { slices, references = this.references?.() ?? [] } = frozen;
     const pieces = encodeFrozen({ slices, references }, what, this.sliceRole);
-    return thaw === undefined ? { pieces } : { pieces, thaw };
+    return { pieces, thaw: () => frozen.thaw?.() ?? [] };
   }
 
   /** undefined also if it fails: encoding the state will fail then, too. */
   #frozenReferences(): FrozenReferences | undefined {
     if (this.references === undefined) return undefined;
     try {
-      const { references, thaw = () => [] } = this.freeze?.() ?? {};
-      if (references !== undefined) return { references, thaw };
+      const frozen = this.freeze?.();
+      const thaw = () => frozen?.thaw?.() ?? [];
+      if (frozen?.references !== undefined) return { references: frozen.references, thaw };
       for (const _step of thaw());
       return { references: [...this.references()], thaw: () => [] };
     } catch {

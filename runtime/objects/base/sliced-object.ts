@@ -29,9 +29,9 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
   protected abstract override restoring(): Restoring;
 
   protected checkpoint(): unknown {
-    const { slices, thaw } = this.freeze();
-    const all = [...slices];
-    for (const _step of thaw?.() ?? []);
+    const frozen = this.freeze();
+    const all = [...frozen.slices];
+    for (const _step of frozen.thaw?.() ?? []);
     return all;
   }
 

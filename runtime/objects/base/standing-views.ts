@@ -9,32 +9,41 @@ const TRIAL_PAUSE_MS = 0.05;
 export class StandingViews {
   readonly #tryLook: (body: () => void) => boolean;
   readonly #look: (object: ObjectId, player: Player) => void;
-  /** Those that were not looked at yet. Set here only; read outside, so that most changes need no call. */
+  readonly #unfinished: Set<StandingViews>;
+  /** Those that were not looked at yet. Set here only. */
   left = new Map<ObjectId, Player>();
   /** Goes on where it was: the beginning of a map from which much was deleted is slow to find. */
   #order = this.left.keys();
 
-  /** @internal Use `Playback.standing`. `tryLook` runs its argument, unless the views are not at rest. */
+  /**
+   * @internal Use `Playback.standing`. It is in `unfinished` while views are left. `tryLook` runs its
+   * argument, unless the views are not at rest.
+   */
   constructor(
+    unfinished: Set<StandingViews>,
     tryLook: (body: () => void) => boolean,
     look: (object: ObjectId, player: Player) => void,
   ) {
+    this.#unfinished = unfinished;
     this.#tryLook = tryLook;
     this.#look = look;
   }
 
   add(object: ObjectId, player: Player): void {
     this.left.set(object, player);
+    this.#unfinished.add(this);
   }
 
   /** From now on these are left, and no others. */
   begin(players: ReadonlyMap<ObjectId, Player> = new Map()): void {
     this.left = new Map(players);
+    if (players.size > 0) this.#unfinished.add(this);
     this.#order = this.left.keys();
   }
 
   /** BEFORE the view changes: it is looked at now. */
   changing(object: ObjectId): void {
+    if (this.left.size === 0) this.#unfinished.delete(this);
     const player = this.left.get(object);
     if (player === undefined) return;
     this.left.delete(object);

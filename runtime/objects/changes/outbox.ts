@@ -95,12 +95,14 @@ export class Outbox {
   /**
    * While isOpen: sends one change on the straight way. Returns what became of it; a Settled if that is not
    * known yet; undefined if nothing was sent. `bytes`: of its operations. A commit holds its own snapshot.
+   * `only`: no other position will do.
    */
   trySend(
     record: ObjectRecord,
     asksOutcome: boolean,
     bytes: number,
     term = this.session.term,
+    only?: Position,
   ): RecordOutcome | Settled<RecordOutcome | undefined> | undefined {
     if (term < this.session.losses) return undefined;
     const isHeld = !asksOutcome || record.kind === RecordKind.COMMIT;
@@ -108,7 +110,7 @@ export class Outbox {
     const streams = streamsOf(record);
     const number = this.#number + 1;
     const { straight, holds } = this.#world;
-    const sent = straight.append(number, [record], streams, bytes, asksOutcome, isHeld);
+    const sent = straight.append(number, [record], streams, bytes, asksOutcome, isHeld, only);
     if (sent === undefined) return undefined;
     this.#number = number;
     if (sent.outcomes !== undefined) return sent.outcomes[0];

@@ -169,6 +169,7 @@ export class PlainChanges {
 
   /** Whether the change seems to have no effect, as far as that is known without waiting for anything. */
   #seemsIdle({ participant, update, operation, term }: PlainChange): boolean {
+    if (operation !== undefined && !participant.mayLackEffect(operation)) return false;
     const { link, line, outbox, playback } = this.#world;
     const { client } = link;
     // For certain only with client.isTail(); an effect is looked for again in #looked().

@@ -74,7 +74,7 @@ export class Straight {
   /**
    * Appends the entry with this number, and plays it. `size`: at least. `asksOutcome`: what others append
    * until then must be there to be played, so the views' position is held while the outcomes are unknown;
-   * `isHeld`: the caller does that. undefined: it is not in the log.
+   * `isHeld`: the caller does that. `only`: no other position will do. undefined: it is not in the log.
    */
   append(
     number: number,
@@ -83,6 +83,7 @@ export class Straight {
     size: number,
     asksOutcome: boolean,
     isHeld = !asksOutcome,
+    only?: Position,
   ): SentNow | undefined {
     if (size > this.#bytesMax) return undefined;
     const { client, playback, holds, precedence } = this.#world;
@@ -98,7 +99,7 @@ export class Straight {
     const isPossible = bytes <= this.#bytesMax && isThere;
     // Declined also if there was a notice since isFree(): the session may have ended, for example.
     const position = isPossible
-      ? client.lanes.append(payload, streams, false, EntryKind.OBJECTS, this.#seen)
+      ? client.lanes.append(payload, streams, false, EntryKind.OBJECTS, this.#seen, only)
       : DECLINED;
     if (position === DECLINED) {
       if (!isHeld) holds.release(from);

@@ -87,9 +87,9 @@ export class Transaction {
    * The body reads `key`, or the whole object without one. After this call its own changes are in the view.
    */
   read(participant: Participant, key: ObjectKey | undefined): void {
-    const { id: object } = participant;
-    if (this.#reads.length === 0) this.#reads = [{ object, key }];
-    else if (!this.#isRead(object, key)) this.#reads.push({ object, key });
+    const read = { object: participant.id, key };
+    if (this.#reads.length === 0) this.#reads = [read];
+    else if (!this.#isRead(read.object, key)) this.#reads.push(read);
     if (key === undefined) this.#readsWhole = true;
     if (this.#changes.length > 0) this.#try(participant);
   }

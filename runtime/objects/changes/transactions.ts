@@ -20,7 +20,7 @@ import {
   Settled,
   type StreamId,
 } from '../records/log.ts';
-import { type Commit, streamOf } from '../records/record.ts';
+import { type Commit, type ObjectRecord, streamOf } from '../records/record.ts';
 import { ANY_TERM } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
@@ -122,12 +122,14 @@ export class Transactions {
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#joined(body, checked);
-    const { gate, line, link, called } = this.#world;
     const tried = this.#tryAtOnce(body, checked);
-    if ('result' in tried) {
-      if (this.#kept !== undefined) gate.runSync(link.awaitKept);
-      return tried.result;
-    }
+    if (!('result' in tried)) return this.#finishSync(body, checked, tried);
+    if (this.#kept !== undefined) this.#world.gate.runSync(this.#world.link.awaitKept);
+    return tried.result;
+  }
+
+  #finishSync<T>(body: () => T, checked: CheckedTransact, tried: Failure | Begun<T>): T {
+    const { gate, line, link, called } = this.#world;
     const settled = new Settled<T>();
     if ('error' in tried) settled.failed(tried.error);
     else {
@@ -183,16 +185,24 @@ export class Transactions {
     if (attempt === LOST) return { isLost: true };
     if ('error' in attempt || attempt.record === undefined) return attempt;
     const { record, snapshot, bytes } = attempt;
-    const told = outbox.trySend(record, record.reads.length > 0, bytes, term);
+    // At the position of its snapshot a commit cannot conflict, so the log needs nothing but its changes.
+    const isSent =
+      client.memory.sequencer.isTail(snapshot) &&
+      outbox.trySend(withoutReads(record), false, bytes, term, snapshot) !== undefined;
+    const begun = isSent ? undefined : this.#tryCommit(attempt, record, term);
+    if (begun === undefined) holds.release(snapshot);
+    return begun ?? attempt;
+  }
+
+  /** On the straight way, behind what other threads have appended. undefined: it has taken effect. */
+  #tryCommit<T>(attempt: Attempt<T>, record: Commit, term: number): Begun<T> | undefined {
+    const told = this.#world.outbox.trySend(record, record.reads.length > 0, attempt.bytes, term);
     if (told === undefined) return { isLost: false, attempt };
     if (told instanceof Settled) return { isLost: false, attempt, outcome: told };
-    if (!told.committed) {
-      const outcome = new Settled<RecordOutcome | undefined>();
-      outcome.done(told);
-      return { isLost: false, attempt, outcome };
-    }
-    holds.release(snapshot);
-    return attempt;
+    if (told.committed) return undefined;
+    const outcome = new Settled<RecordOutcome | undefined>();
+    outcome.done(told);
+    return { isLost: false, attempt, outcome };
   }
 
   /**
@@ -398,6 +408,10 @@ export class Transactions {
       throw new TangoError('ERR_CONFLICT', text);
     }
   }
+}
+
+function withoutReads({ kind, snapshot, updates }: Commit): ObjectRecord {
+  return updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates };
 }
 
 /** The object that was changed meanwhile, if only one can be meant. */

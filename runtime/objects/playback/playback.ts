@@ -37,7 +37,7 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
-import { type Aborted, bytesKept, NOTHING } from './recent-entries.ts';
+import { type Aborted, bytesKept, NONE_ABORTED, NOTHING } from './recent-entries.ts';
 import { readStates } from './state-restorer.ts';
 import { hasMany, isLong, isWorthStates, ObjectStreams, positionsOf } from './stream-positions.ts';
 
@@ -55,7 +55,7 @@ export class Playback {
   readonly players = new Map<ObjectId, Player>();
   readonly #streams = new ObjectStreams();
   readonly #listener: PlaybackListener;
-  readonly #standing: StandingViews[] = [];
+  readonly #standing = new Set<StandingViews>();
   /** Every entry below it is played, and none from it on. Set here only. */
   position: Position = 0;
   /** What concerns the views that are or were hosted, for ViewTable.prepareToWait(). */
@@ -95,9 +95,7 @@ export class Playback {
       this.#foreign(body);
       return true;
     };
-    const views = new StandingViews(tryLook, look);
-    this.#standing.push(views);
-    return views;
+    return new StandingViews(this.#standing, tryLook, look);
   }
 
   host(object: ObjectId, player: Player): void {
@@ -181,7 +179,9 @@ export class Playback {
     if (this.isOccupied || this.isFrozen) return undefined;
     try {
       if (this.position !== position && !this.tryPlayTo(position)) return undefined;
-      const aborted = this.judge.tryDecide(position, batch.records, true);
+      const { records } = batch;
+      const isCertain = records.length === 1 && records[0].kind === RecordKind.UPDATE;
+      const aborted = isCertain ? NONE_ABORTED : this.judge.tryDecide(position, records, true);
       // An object's code may begin another pass, which would meet this very entry.
       this.isOccupied = true;
       return aborted && this.#take(batch, aborted);
@@ -348,9 +348,7 @@ export class Playback {
     const player = this.players.get(update.object);
     // A drop has no operation.
     if (player === undefined || update.start === update.end) return undefined;
-    for (let i = 0; i < this.#standing.length; i++) {
-      if (this.#standing[i].left.size > 0) this.#standing[i].changing(update.object);
-    }
+    if (this.#standing.size > 0) this.#changing(update.object);
     player.writer = writer;
     return player.apply(update, at);
   }

@@ -11,10 +11,10 @@ import type { EncodedBytes } from '../values/value-format.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchRecord,
+  type Commit,
   GENERATION,
   IS_LATER,
   type ObjectId,
-  type ObjectRecord,
   RECORD_VERSION,
   RecordKind,
   recordBytes,
@@ -30,6 +30,8 @@ const FIXED_BYTES = 64;
 /** To copy more bytes than this, the runtime's own call is faster. */
 const SHORT = 96;
 const VIEW_BYTES_MAX = 512;
+
+const { UPDATE } = RecordKind;
 
 class Output {
   bytes = Buffer.alloc(0);
@@ -62,21 +64,24 @@ class Output {
     this.word(value / TWO_TO_32);
   }
 
-  object(object: ObjectId): void {
+  /** Returns where it ends. */
+  object(object: ObjectId, at: number): number {
     const isFirst = object < GENERATION;
-    this.fields.setUint32(this.at, isFirst ? object : (object % GENERATION) + IS_LATER, true);
-    this.at += 4;
-    if (!isFirst) this.word(object / GENERATION);
+    this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + IS_LATER, true);
+    if (isFirst) return at + 4;
+    this.fields.setUint32(at + 4, object / GENERATION, true);
+    return at + 8;
   }
 
-  /** Needs room for two bytes a character. */
-  key(key: ObjectKey): void {
-    const { bytes, at } = this;
+  /** Needs room for two bytes a character. Returns where it ends. */
+  key(key: ObjectKey, at: number): number {
+    const { bytes } = this;
     const { length } = key;
+    const start = at + 4;
     let bits = 0;
-    for (let i = 0; i < length; i++) bits |= bytes[at + 4 + i] = key.charCodeAt(i);
+    for (let i = 0; i < length; i++) bits |= bytes[start + i] = key.charCodeAt(i);
     this.fields.setUint32(at, bits > 0xff ? WIDE + length : length, true);
-    this.at = at + 4 + (bits > 0xff ? bytes.write(key, at + 4, 'utf16le') : length);
+    return start + (bits > 0xff ? bytes.write(key, start, 'utf16le') : length);
   }
 
   copy(from: Uint8Array, start: number, end: number): void {
@@ -134,16 +139,15 @@ function written(
 ): Update | undefined {
   const to = updates;
   let most = value === undefined ? FLAT_BYTES_MAX : FIXED_BYTES + value.end - value.start;
-  for (let i = 0; i < keys.length; i++) most += 4 + 2 * keys[i].length;
+  const count = keys.length;
+  for (let i = 0; i < count; i++) most += 4 + 2 * keys[i].length;
   if (to.at + most > to.limit) to.renew(most, 0);
   const { bytes, fields, at: first } = to;
-  bytes[to.at++] = RecordKind.UPDATE;
-  if (object < GENERATION) fields.setUint32((to.at += 4) - 4, object, true);
-  else to.object(object);
-  fields.setUint32(to.at, keys.length, true);
-  to.at += 4;
-  for (let i = 0; i < keys.length; i++) to.key(keys[i]);
-  const start = (to.at += 4);
+  bytes[first] = UPDATE;
+  let start = to.object(object, first + 1) + 4;
+  fields.setUint32(start - 4, count, true);
+  for (let i = 0; i < count; i++) start = to.key(keys[i], start);
+  to.at = start += 4;
   if (value !== undefined) to.copy(value.bytes, value.start, value.end);
   const end = value === undefined ? encodeFlat(operation as unknown[], bytes, start) : to.at;
   to.at = end < 0 ? first : end;
@@ -151,7 +155,7 @@ function written(
   fields.setUint32(start - 4, end - start, true);
   // A small update must not keep the memory of a large one alive.
   if (most > BYTES) to.renew(0, 0);
-  return { kind: RecordKind.UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
+  return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
 /** The payload of an entry; overwritten by the next call. `size`: its length, if that is known. */
@@ -169,38 +173,24 @@ export function encodeBatch(
   fields.setUint32(1, writer, true);
   fields.setUint32(5, number, true);
   fields.setUint32(9, number / TWO_TO_32, true);
-  fields.setUint16(13, records.length, true);
+  const count = records.length;
+  fields.setUint16(13, count, true);
   to.at = BATCH_HEADER_BYTES;
-  for (let i = 0; i < records.length; i++) {
-    const record = records[i];
-    if (to.at > to.limit) to.renew(0);
-    to.bytes[to.at++] = record.kind;
-    if (record.kind === RecordKind.UPDATE) {
-      let { end } = record;
-      // Those that were made one after the other are copied together.
-      for (; i + 1 < records.length; i++) {
-        const next = records[i + 1] as Update;
-        if (next.head !== end + 1 || next.bytes !== record.bytes) break;
-        end = next.end;
-      }
-      to.copy(record.bytes, record.head, end);
-    } else if (record.kind === RecordKind.COMMIT) {
-      const { snapshot, reads, updates: all } = record;
-      to.fields.setUint32(to.at, snapshot, true);
-      to.fields.setUint32(to.at + 4, snapshot / TWO_TO_32, true);
-      to.fields.setUint32(to.at + 8, reads.length, true);
-      to.at += 12;
-      for (let j = 0; j < reads.length; j++) {
-        const { object, key } = reads[j];
-        const most = key === undefined ? 0 : 2 * key.length;
-        if (to.at + most > to.limit) to.renew(most);
-        to.object(object);
-        if (key === undefined) to.word(WHOLE_OBJECT);
-        else to.key(key);
-      }
-      to.word(all.length);
-      for (let j = 0; j < all.length; j++) to.copy(all[j].bytes, all[j].head, all[j].end);
-    } else putOther(record);
+  for (let i = 0; i < count; ) {
+    const record = records[i++];
+    if (record.kind !== UPDATE) {
+      putOther(record);
+      continue;
+    }
+    let { end } = record;
+    // Those that were made one after the other are copied together.
+    for (; i < count; i++) {
+      const next = records[i] as Update;
+      if (next.head !== end + 1 || next.bytes !== record.bytes) break;
+      end = next.end;
+    }
+    to.bytes[to.at++] = UPDATE;
+    to.copy(record.bytes, record.head, end);
   }
   const { bytes, at } = to;
   return at <= VIEW_BYTES_MAX ? (to.views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
@@ -213,7 +203,25 @@ export function encodeRecord(record: BatchRecord): Uint8Array {
   return batch.subarray(BATCH_HEADER_BYTES);
 }
 
-function putOther(record: Exclude<BatchRecord, ObjectRecord>): void {
+function putCommit({ snapshot, reads, updates: all }: Commit): void {
+  entry.long(snapshot);
+  entry.word(reads.length);
+  for (let i = 0; i < reads.length; i++) {
+    const { object, key } = reads[i];
+    const most = key === undefined ? 0 : 2 * key.length;
+    if (entry.at + most > entry.limit) entry.renew(most);
+    entry.at = entry.object(object, entry.at);
+    if (key === undefined) entry.word(WHOLE_OBJECT);
+    else entry.at = entry.key(key, entry.at);
+  }
+  entry.word(all.length);
+  for (let i = 0; i < all.length; i++) entry.copy(all[i].bytes, all[i].head, all[i].end);
+}
+
+function putOther(record: Exclude<BatchRecord, Update>): void {
+  if (entry.at > entry.limit) entry.renew(0);
+  entry.bytes[entry.at++] = record.kind;
+  if (record.kind === RecordKind.COMMIT) return putCommit(record);
   if (record.kind === RecordKind.MARK) return entry.long(record.number);
   if (record.kind !== RecordKind.LARGE) {
     const bytes = record.kind === RecordKind.PART ? record.bytes : record.index;

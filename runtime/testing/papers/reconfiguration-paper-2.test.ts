@@ -381,7 +381,7 @@ onBothLinks('a thread that dies as the sequencer is replaced with all it left', 
   const dead = log.threadOf(ANNE);
   // It has linked position 1 into the stream, and dies before it moves the counter on.
   assert.ok(sequencer.tryLock(dead.incarnation));
-  sequencer.pushStreamPosition(sequencer.findStream(RED, false), 1);
+  sequencer.setStreamPositions(sequencer.findStream(RED, false), [1, 0]);
   log.killClient(ANNE);
   assert.is(log.appended(CARLA, 'entry 1', [RED]), 1);
   assert.is(sequencer.lockOwner(), 0);

@@ -120,7 +120,7 @@ const SEQUENCER_CHANGES = [
   'tryLock',
   'unlock',
   'setTail',
-  'pushStreamPosition',
+  'grantNext',
   'resetStreams',
   'raiseTrimMark',
   'raiseDecidedMark',

@@ -44,10 +44,7 @@ function allocate(): SharedArrayBuffer {
 
 /** One position, linked into the stream as well. */
 function step(memory: SequencerMemory): number {
-  const position = memory.tail();
-  memory.pushStreamPosition(memory.findStream(STREAM, true), position);
-  memory.setTail(position + 1);
-  return position;
+  return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords), 0);
 }
 
 /** A step for a thread that has entered by `enter`; -1: another one is inside. */
