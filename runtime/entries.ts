@@ -5,10 +5,10 @@ import { checkKeys, checkPosition, checkSignal, checkStreams, invalid } from './
 import { Feed, type FeedSource, type Reach } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
-import { isTurnOver } from './log/loop-turns.ts';
 import type { Procedure } from './log/procedure.ts';
 import { isPrefixTrimmed, readComplete, readPosition } from './log/read.ts';
 import { StreamReader } from './log/stream-reader.ts';
+import { isTurnOver } from './log/turns.ts';
 
 export interface EntriesOptions {
   /** First position, inclusive; default: the oldest that is not trimmed. */

@@ -23,7 +23,6 @@ import {
   type StreamId,
   shown,
 } from './log/log-entry.ts';
-import { inTurns, takeTurns } from './log/loop-turns.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
 import type { OpenGate } from './log/open-gate.ts';
 import type { PlayedEntry } from './log/played-entry.ts';
@@ -31,6 +30,7 @@ import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwritten } from './log/read.ts';
 import { Settled } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
+import { inTurns, takeTurns } from './log/turns.ts';
 import { changeAsAsked, checkChange, type ProjectionChange } from './recovery/asked-change.ts';
 
 export interface AppendOptions {

@@ -9,9 +9,9 @@ import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashb
 import { asSignal, checkFunction, checkInteger, checkKeys } from './log/arguments.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
 import { untilKept, untilRefused, untilTrimsKept } from './log/kept.ts';
-import { takeTurns } from './log/loop-turns.ts';
 import { OpenGate } from './log/open-gate.ts';
 import type { Procedure } from './log/procedure.ts';
+import { takeTurns } from './log/turns.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,

@@ -1,6 +1,12 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { allocateProcessTable, PROCESS_NUMBERS, ProcessTable } from './process-table.ts';
+import {
+  allocateProcessTable,
+  firstIncarnation,
+  PROCESS_NUMBERS,
+  ProcessTable,
+  type Survivors,
+} from './process-table.ts';
 
 const processTable = suite('process table');
 
@@ -12,11 +18,69 @@ processTable('has those that live now, how many they are, and the highest there 
   assert.equal([thread.count(), thread.highest()], [0, 0]);
   for (const living of [[1, 31, 32, HIGHEST], [32, 33], []]) {
     gateway.setLiving(new Map(living.map((process) => [process, undefined])));
-    const found = Array.from({ length: PROCESS_NUMBERS }, (_, i) => i).filter((process) =>
-      thread.lives(process),
+    const found = Array.from({ length: PROCESS_NUMBERS }, (_, i) => i).filter(
+      (process) => thread.lifeOf(firstIncarnation(process) + 1, 0) === 'alive',
     );
     assert.equal([found, thread.count(), thread.highest()], [living, living.length, HIGHEST]);
   }
+});
+
+type Said = readonly [process: number, upTo?: number, living?: Survivors['living']];
+
+/** Threads are numbered within their process here. */
+function tables() {
+  const buffer = allocateProcessTable();
+  const [gateway, reader] = [new ProcessTable(buffer), new ProcessTable(buffer)];
+  const survivorsOf = ([process, upTo, living = []]: Said): Survivors | undefined => {
+    const first = firstIncarnation(process);
+    if (upTo === undefined) return undefined;
+    return {
+      upTo: first + upTo,
+      living: living.map(([thread, session]) => [first + thread, session]),
+    };
+  };
+  return {
+    say: (...all: Said[]) =>
+      gateway.setLiving(new Map(all.map((said) => [said[0], survivorsOf(said)]))),
+    lifeOf: (process: number, thread: number, session = 0) =>
+      reader.lifeOf(firstIncarnation(process) + thread, session),
+  };
+}
+
+const LIVING = [
+  [11, 0],
+  [14, 3],
+] as const;
+
+processTable('a thread that was never mentioned lives', () => {
+  const { say, lifeOf } = tables();
+  say([1, 14, LIVING], [2]);
+  assert.is(lifeOf(1, 15), 'alive', 'it may have come since');
+  assert.is(lifeOf(2, 12), 'alive', 'its process has said nothing');
+  assert.is(lifeOf(1, 12), 'dead');
+});
+
+processTable('a session has ended if its thread has had another since', () => {
+  const { say, lifeOf } = tables();
+  say([1, 14, LIVING]);
+  const lives = [2, 3, 4].map((session) => lifeOf(1, 14, session));
+  assert.equal(lives, ['ended', 'alive', 'alive'], 'it may have ended again since');
+  assert.is(lifeOf(1, 11, 4095), 'ended', 'numbers wrap');
+});
+
+processTable('what processes say takes the place of what they have said', () => {
+  const { say, lifeOf } = tables();
+  say([1, 14, LIVING], [2, 14, LIVING]);
+  assert.equal([lifeOf(1, 12), lifeOf(2, 14, 3)], ['dead', 'alive']);
+  say([1], [2, 20, [[20, 0]]]);
+  assert.equal([lifeOf(1, 12), lifeOf(2, 14, 3)], ['alive', 'dead']);
+});
+
+processTable('a process whose threads find no room lives with all of them', () => {
+  const { say, lifeOf } = tables();
+  const many = Array.from({ length: 20_000 }, (_, i) => [i + 10, 0] as const);
+  say([1, 20_010, many], [2, 20_010, many], [3, 14, LIVING]);
+  assert.equal([lifeOf(1, 1), lifeOf(2, 1), lifeOf(3, 1)], ['dead', 'alive', 'dead']);
 });
 
 processTable.run();

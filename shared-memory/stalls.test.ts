@@ -1,6 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Stalls } from './stalls.ts';
+import { actorStalls, type Stalls, sessionStalls } from './stalls.ts';
+import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 import { allocateViewTable, ViewTable } from './view-table.ts';
 
 const THREAD = 2;
@@ -17,10 +18,10 @@ function watched(): {
   look(times: number, who?: number): boolean;
 } {
   const views = new ViewTable(allocateViewTable(4));
-  const looker = new Stalls(views, 200);
+  const looker = sessionStalls(views, 200);
   const look = (times: number, who = ANNE): boolean => {
     for (let i = 0; i < times; i++) looker.look(THREAD, who);
-    return looker.isStalled(THREAD, who);
+    return looker.stalledAt(THREAD, who) !== undefined;
   };
   return { views, looker, look };
 }
@@ -30,13 +31,12 @@ stalls('a thread that has not beaten for a whole session stands still', () => {
   const session = views.beginSession(THREAD);
   views.beat(THREAD, session);
   assert.is(look(LOOKS), false, 'the first look has nothing to compare with');
-  assert.is(looker.tryEnd(THREAD, ANNE), false);
   assert.is(look(1), true);
   views.beat(THREAD, session);
-  assert.is(looker.tryEnd(THREAD, ANNE), false, 'it goes on');
+  assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), false, 'it goes on');
   assert.is(look(1), false);
   assert.is(look(LOOKS), true);
-  assert.is(looker.tryEnd(THREAD, ANNE), true);
+  assert.is(views.endSession(THREAD, looker.stalledAt(THREAD, ANNE)!), true);
   assert.is(views.isLive(THREAD, session), false);
   assert.is(look(2 * LOOKS), false, 'no thread has used the next one');
 });
@@ -48,8 +48,19 @@ stalls('a session that was never used does not end, and each thread begins anew'
   views.beat(THREAD, session);
   assert.is(look(LOOKS), false);
   assert.is(look(1), true);
-  assert.is(looker.isStalled(THREAD, BERTA), false);
+  assert.is(looker.stalledAt(THREAD, BERTA), undefined);
   assert.is(look(LOOKS, BERTA), false);
+});
+
+stalls('an actor thread has longer for its first beat, and its stall is told once', () => {
+  const threads = new ThreadTable(allocateThreadTable(4));
+  const looker = actorStalls(threads);
+  const told = (who: number): number[] =>
+    [...new Array(100).keys()].filter(() => looker.look(THREAD, who) === 'stalled');
+  assert.equal(told(ANNE), [60]);
+  threads.beat(THREAD);
+  assert.equal(told(ANNE), [6]);
+  assert.equal(told(BERTA), [60]);
 });
 
 stalls.run();

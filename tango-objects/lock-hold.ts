@@ -1,6 +1,6 @@
 /** A lock, as its holder has it and as others see it. */
 import { TangoError } from '../actors/tango-error.ts';
-import { takeTurns } from '../runtime/log/loop-turns.ts';
+import { takeTurns } from '../runtime/log/turns.ts';
 import type { SessionHold } from '../runtime/objects/sessions/own-session.ts';
 
 export interface LockHolder {

@@ -6,7 +6,7 @@
 import type { TangoError } from '../actors/tango-error.ts';
 import { abortedError, invalid } from '../runtime/log/arguments.ts';
 import type { Durability } from '../runtime/log/durability.ts';
-import { inTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns } from '../runtime/log/turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';

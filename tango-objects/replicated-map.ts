@@ -1,7 +1,7 @@
 /** The changes that all kinds of map have. Their reads are in readable-map.ts, their state in map-view.ts. */
 import { types } from 'node:util';
 import { invalid } from '../runtime/log/arguments.ts';
-import { inTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns } from '../runtime/log/turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../runtime/objects/values/value-codec.ts';
 import { Role } from '../runtime/objects/values/value-encoder.ts';

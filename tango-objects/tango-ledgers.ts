@@ -9,7 +9,7 @@ import {
   checkSignal,
   invalid,
 } from '../runtime/log/arguments.ts';
-import { isTurnOver } from '../runtime/log/loop-turns.ts';
+import { isTurnOver } from '../runtime/log/turns.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';

@@ -1,7 +1,7 @@
 /** A lock for threads, with a queue and fencing tokens (Tango, section 3). */
 import { asSignal, checkInteger, checkKeys } from '../runtime/log/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../runtime/log/durability.ts';
-import { inTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns } from '../runtime/log/turns.ts';
 import { inBody, type ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
 import { describeOperation, LockTable, type LockUse } from './lock-table.ts';

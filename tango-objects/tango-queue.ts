@@ -1,6 +1,6 @@
 /** A queue whose producers never wait for each other (Tango, section 3): first in, first out. */
 import { abortedError, checkKeys, checkSignal } from '../runtime/log/arguments.ts';
-import { inTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns } from '../runtime/log/turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';

@@ -4,7 +4,7 @@ import { keepName, TangoError } from '../actors/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
-import { inTurns, takeTurns } from '../runtime/log/loop-turns.ts';
+import { inTurns, takeTurns } from '../runtime/log/turns.ts';
 import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';

@@ -5,8 +5,8 @@
  *   session ends in the view table ──▶ what its thread had sent is in the log ──▶ all processes are told
  */
 import { TangoError } from '../../actors/tango-error.ts';
-import { Stalls } from '../../shared-memory/stalls.ts';
-import type { Survivors } from '../../shared-memory/survivors.ts';
+import type { Survivors } from '../../shared-memory/process-table.ts';
+import { type Stalls, sessionLookMs, sessionStalls } from '../../shared-memory/stalls.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { ClusterLog } from './etcd/cluster-log.ts';
 
@@ -26,11 +26,11 @@ export class EndedThreads {
   constructor(client: LogClient, openSinceMs: () => number) {
     this.#client = client;
     this.#openSinceMs = openSinceMs;
-    this.#stalls = new Stalls(client.memory.views, client.times.sessionTimeoutMs);
+    this.#stalls = sessionStalls(client.memory.views, client.times.sessionTimeoutMs);
   }
 
   get lookMs(): number {
-    return this.#stalls.lookMs;
+    return sessionLookMs(this.#client.times.sessionTimeoutMs);
   }
 
   /** All processes, this one too, have heard `text` from this one. */
@@ -58,12 +58,13 @@ export class EndedThreads {
   }
 
   #endStalled(): void {
-    const { threads } = this.#client.memory;
+    const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
       const incarnation = threads.tenant(thread);
       if (incarnation === 0) continue;
       this.#stalls.look(thread, incarnation);
-      this.#stalls.tryEnd(thread, incarnation);
+      const beats = this.#stalls.stalledAt(thread, incarnation);
+      if (beats !== undefined) views.endSession(thread, beats);
     }
   }
 

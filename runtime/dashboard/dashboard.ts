@@ -20,7 +20,7 @@ import type { AddressInfo } from 'node:net';
 import { TangoError } from '../../actors/tango-error.ts';
 import { apart, performance, unheldDelay } from '../../shared-memory/real-time.ts';
 import { checkInteger, checkKeys } from '../log/arguments.ts';
-import { inTurns } from '../log/loop-turns.ts';
+import { inTurns } from '../log/turns.ts';
 import type { Html } from './html.ts';
 import { type FiguresSource, type LogFigures, Viewers } from './log-figures.ts';
 import { PAGE_POLICY, page, stillPage } from './page.ts';

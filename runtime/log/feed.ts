@@ -8,8 +8,8 @@ import { beginWait } from './endless-waits.ts';
 import { checkKept, keptTail } from './kept.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
-import { inTurns } from './loop-turns.ts';
 import { isClosing } from './open-gate.ts';
+import { inTurns } from './turns.ts';
 
 /**
  * Between two looks that have found nothing, twice as long each time: other threads may append all the time

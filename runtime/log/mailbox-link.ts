@@ -23,10 +23,10 @@ import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
 import { KeptResults, type OwnStep } from './kept.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
-import { inNextTurn, isTurnOver } from './loop-turns.ts';
 import { membershipOf } from './membership.ts';
 import type { Procedure } from './procedure.ts';
 import { Settled } from './settled.ts';
+import { inNextTurn, isTurnOver } from './turns.ts';
 
 const WORK_MS = 2;
 const FOR_EVER_MS = 0x7fff_ffff;
@@ -145,7 +145,7 @@ export class MailboxLink {
     if (!this.#left) this.#counters.publish();
   }
 
-  /** See loop-turns.ts. */
+  /** See turns.ts. */
   inTurns<T>(result: Promise<T>): Promise<T> {
     this.restLater();
     return this.#isTurnOver() ? inNextTurn(result) : result;

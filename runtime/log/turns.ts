@@ -1,10 +1,18 @@
-/** Divides long work into pieces, so that the thread can do other work in between. */
+/**
+ * Divides long work into turns, so that the thread can do other work in between. Procedures count their
+ * steps. In a loop that awaits one call after the other, most calls have their result already: timers and I/O
+ * would wait until it has ended, and the thread would lose its session. So some calls settle a turn later.
+ */
+
 import type { ActorContext } from '../../actors/actor.ts';
+import { turnMs } from '../../shared-memory/real-time.ts';
+import { nextTurn } from './abort.ts';
 import { type Procedure, pause } from './procedure.ts';
 
-/** How long a piece takes. */
+/** How long other work may have to wait. */
 const TURN_MS = 2;
 
+/** Of a procedure, by its client's clock, which may be simulated. */
 export class Turns {
   /** A `between` for steps such as reading one entry. */
   static readonly SHORT_STEPS = 8;
@@ -33,5 +41,37 @@ export class Turns {
   *next(): Procedure<void> {
     yield* pause(0);
     this.#endMs = undefined;
+  }
+}
+
+/** Whether it is time to await nextTurn(). */
+export function isTurnOver(): boolean {
+  return turnMs() >= TURN_MS;
+}
+
+/** Settles as `result` does, but in the next turn if this one is over. */
+export function inTurns<T>(result: Promise<T>): Promise<T> {
+  return isTurnOver() ? inNextTurn(result) : result;
+}
+
+export async function inNextTurn<T>(result: Promise<T>): Promise<T> {
+  const turn = nextTurn();
+  try {
+    return await result;
+  } finally {
+    await turn;
+  }
+}
+
+/** Makes the promises of these methods settle in turns, those of refused calls included. */
+export function takeTurns(type: { readonly prototype: object }, ...methods: string[]): void {
+  const prototype = type.prototype as Record<string, (...args: unknown[]) => Promise<unknown>>;
+  for (const name of methods) {
+    const method = prototype[name];
+    Object.defineProperty(prototype, name, {
+      value(...args: unknown[]) {
+        return inTurns(method.apply(this, args));
+      },
+    });
   }
 }

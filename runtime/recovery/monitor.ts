@@ -1,6 +1,7 @@
 /** Finds dead threads by the thread table, stalled ones by their heartbeat, and reconfigures without them. */
 import { outsideThread } from '../../actors/placement.ts';
-import type { ThreadIndex, ThreadTable } from '../../shared-memory/thread-table.ts';
+import { actorStalls, type Stalls } from '../../shared-memory/stalls.ts';
+import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -8,10 +9,6 @@ import { reconfigure } from './reconfigure.ts';
 import { diagnose, isSealed, repair } from './repair.ts';
 
 const PING_MS = 250;
-/** Checks without a heartbeat. Counted, not timed: the whole process may have been suspended. */
-const MISSED_BEATS_MAX = 6;
-/** The same before the first heartbeat: loading its modules may take a busy machine seconds. */
-const MISSED_AT_FIRST_MAX = 60;
 
 interface MonitorOptions {
   readonly client: LogAccess;
@@ -22,7 +19,7 @@ interface MonitorOptions {
 
 export class Monitor {
   readonly #options: MonitorOptions;
-  readonly #pulses = new Map<ThreadIndex, Pulse>();
+  readonly #stalls: Stalls;
   #pingedMs = Number.NEGATIVE_INFINITY;
   /** The epoch that was seen sealed, and since when. */
   #sealedEpoch = 0;
@@ -30,6 +27,7 @@ export class Monitor {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
+    this.#stalls = actorStalls(options.client.memory.threads);
   }
 
   /** One look at everything; reconfigures if need be. */
@@ -49,18 +47,15 @@ export class Monitor {
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
       // A slow disk is no dead thread.
       if (thread === outsideThread(sizes)) continue;
-      if (thread !== own && threads.state(thread) === ThreadState.ALIVE) this.#takePulse(thread);
+      if (thread !== own && threads.state(thread) === ThreadState.ALIVE) this.#lookAt(thread);
       else client.suspects.delete(thread);
     }
   }
 
-  #takePulse(thread: ThreadIndex): void {
+  #lookAt(thread: ThreadIndex): void {
     const { client, onStalled } = this.#options;
-    const { threads } = client.memory;
-    const pulse = this.#pulses.get(thread) ?? new Pulse(threads, thread);
-    this.#pulses.set(thread, pulse);
-    const incarnation = threads.incarnation(thread);
-    const seen = pulse.look();
+    const incarnation = client.memory.threads.incarnation(thread);
+    const seen = this.#stalls.look(thread, incarnation);
     if (seen === 'alive') client.suspects.delete(thread);
     if (seen !== 'stalled') return;
     client.suspects.add(thread);
@@ -78,37 +73,5 @@ export class Monitor {
       this.#sealedMs = now;
     }
     return now - this.#sealedMs >= client.times.takeoverMs;
-  }
-}
-
-/** Whether a thread is still running: it is rung now and then, and has to answer with a heartbeat. */
-export class Pulse {
-  readonly #threads: ThreadTable;
-  readonly #thread: ThreadIndex;
-  #incarnation = 0;
-  #heartbeat = 0;
-  #missed = 0;
-  #hasBeaten = false;
-
-  constructor(threads: ThreadTable, thread: ThreadIndex) {
-    this.#threads = threads;
-    this.#thread = thread;
-  }
-
-  /** Looks, and rings: 'alive' since the last look, 'missed', or 'stalled', which is told once. */
-  look(): 'alive' | 'missed' | 'stalled' {
-    const incarnation = this.#threads.incarnation(this.#thread);
-    const heartbeat = this.#threads.heartbeat(this.#thread);
-    const isNew = this.#incarnation !== incarnation;
-    const isAlive = isNew || this.#heartbeat !== heartbeat;
-    this.#hasBeaten = !isNew && (this.#hasBeaten || isAlive);
-    this.#incarnation = incarnation;
-    this.#heartbeat = heartbeat;
-    this.#missed = isAlive ? 0 : this.#missed + 1;
-    // A sleeping thread sends its heartbeat when it wakes.
-    this.#threads.ring(this.#thread);
-    if (isAlive) return 'alive';
-    const most = this.#hasBeaten ? MISSED_BEATS_MAX : MISSED_AT_FIRST_MAX;
-    return this.#missed === most ? 'stalled' : 'missed';
   }
 }

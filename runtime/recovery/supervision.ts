@@ -8,12 +8,12 @@ import {
   type Timer,
   unheldDelay,
 } from '../../shared-memory/real-time.ts';
+import { actorStalls } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { hasThreads } from '../log/membership.ts';
 import { actorsAt } from './homes.ts';
-import { Pulse } from './monitor.ts';
 import { repair } from './repair.ts';
 
 /** What the monitor's thread tells the owner: that another actor thread should be ended. */
@@ -52,10 +52,11 @@ export class Supervision {
     this.#system = system;
     const { threads, sizes } = this.#memory;
     const monitor = sizes.actorThreads - 1;
-    const pulse = new Pulse(threads, monitor);
+    const stalls = actorStalls(threads);
     this.#watching = setInterval(() => {
-      const isThere = threads.state(monitor) === ThreadState.ALIVE;
-      if (isThere && pulse.look() === 'stalled') void system.kill(monitor);
+      if (threads.state(monitor) !== ThreadState.ALIVE) return;
+      if (stalls.look(monitor, threads.incarnation(monitor)) === 'stalled')
+        void system.kill(monitor);
     }, PING_MS).unref();
   }
 

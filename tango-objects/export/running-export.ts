@@ -4,7 +4,7 @@
  */
 import { nextTurn } from '../../runtime/log/abort.ts';
 import { invalid } from '../../runtime/log/arguments.ts';
-import { isTurnOver } from '../../runtime/log/loop-turns.ts';
+import { isTurnOver } from '../../runtime/log/turns.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';

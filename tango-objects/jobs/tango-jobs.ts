@@ -9,7 +9,7 @@ import {
   checkSignal,
   invalid,
 } from '../../runtime/log/arguments.ts';
-import { inTurns } from '../../runtime/log/loop-turns.ts';
+import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';

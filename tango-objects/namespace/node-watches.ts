@@ -2,8 +2,8 @@
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { abortedError } from '../../runtime/log/arguments.ts';
 import { Line } from '../../runtime/log/line.ts';
-import { inTurns } from '../../runtime/log/loop-turns.ts';
 import { isClosing } from '../../runtime/log/open-gate.ts';
+import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { PlayedWaits, type PlayUntil } from '../played-waits.ts';
 import type { NodeEvent, NodeEventType } from './node-operations.ts';

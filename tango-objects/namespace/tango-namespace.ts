@@ -1,7 +1,7 @@
 /** A tree of nodes with ZooKeeper's interface: TangoZK (Tango, section 6.3). */
 import { TangoError } from '../../actors/tango-error.ts';
 import { checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
-import { inTurns } from '../../runtime/log/loop-turns.ts';
+import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';

@@ -2,7 +2,7 @@
 import { Conditions } from '../../actors/conditions.ts';
 import { TangoError, withCaller } from '../../actors/tango-error.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
-import { takeTurns } from '../../runtime/log/loop-turns.ts';
+import { takeTurns } from '../../runtime/log/turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';

@@ -459,7 +459,14 @@ class Thawing extends TangoObject<number> {
 
   protected override freeze(): FrozenState {
     this.steps += 'freeze ';
-    return { slices: this.#slices(this.#sum), thaw: () => this.#thaw() };
+    const frozen = {
+      slices: this.#slices(this.#sum),
+      owner: this,
+      thaw() {
+        return this.owner.#thaw();
+      },
+    };
+    return frozen;
   }
 
   *#slices(sum: number): Iterable<number> {

@@ -3,7 +3,7 @@ import { type Html, html } from '../../runtime/dashboard/html.ts';
 import { whole } from '../../runtime/dashboard/shown-figures.ts';
 import { nextTurn } from '../../runtime/log/abort.ts';
 import { invalid } from '../../runtime/log/arguments.ts';
-import { isTurnOver } from '../../runtime/log/loop-turns.ts';
+import { isTurnOver } from '../../runtime/log/turns.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../replicated-map.ts';

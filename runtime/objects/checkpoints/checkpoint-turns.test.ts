@@ -1,12 +1,12 @@
 /** Which process may write a checkpoint, by what the log and the cluster have told. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Survivors } from '../../../shared-memory/process-table.ts';
 import {
   allocateProcessTable,
   firstIncarnation,
   ProcessTable,
 } from '../../../shared-memory/process-table.ts';
-import type { Survivors } from '../../../shared-memory/survivors.ts';
 import type { LogClient } from '../records/log.ts';
 import { CheckpointTurns } from './checkpoint-turns.ts';
 import { RecordAppender } from './record-appender.ts';

@@ -12,10 +12,11 @@
  * Where processes share the log, the gateway of each looks instead, and tells all threads everywhere
  * (runtime/cluster/ended-threads.ts): only it knows when all that a thread had sent is in the log.
  */
+
+import type { SessionLife } from '../../../shared-memory/process-table.ts';
 import { firstIncarnation, processOf } from '../../../shared-memory/process-table.ts';
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
-import { Stalls } from '../../../shared-memory/stalls.ts';
-import type { SessionLife } from '../../../shared-memory/survivors.ts';
+import { type Stalls, sessionLookMs, sessionStalls } from '../../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { isCorrupt } from '../records/change-errors.ts';
@@ -47,6 +48,7 @@ export class Sessions {
   /** Ends that are on their way to the log. */
   readonly #ending = new WeakMap<SessionHolder, Map<SessionId, Promise<void>>>();
   readonly #stalls: Stalls;
+  readonly #lookMs: number;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -55,7 +57,8 @@ export class Sessions {
     this.#sync = sync;
     this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
-    this.#stalls = new Stalls(memory.views, times.sessionTimeoutMs);
+    this.#lookMs = sessionLookMs(times.sessionTimeoutMs);
+    this.#stalls = sessionStalls(memory.views, times.sessionTimeoutMs);
   }
 
   /** The session under which this thread requests something; once that has ended, the next one. */
@@ -118,7 +121,7 @@ export class Sessions {
     // What is still played has holders, too, and this place in the table soon belongs to another thread.
     if (this.#timer !== undefined || this.#isClosed) return;
     this.own.beat();
-    this.#timer = setInterval(() => this.#look(), this.#stalls.lookMs).unref();
+    this.#timer = setInterval(() => this.#look(), this.#lookMs).unref();
   }
 
   #look(): void {
@@ -175,7 +178,9 @@ export class Sessions {
     if (told !== undefined) return told !== 'alive';
     const thread = this.#threadOf(incarnationOf(session));
     if (thread === undefined) return true;
-    if (this.#isLive(thread, session)) this.#stalls.tryEnd(thread, incarnationOf(session));
+    const beats = this.#stalls.stalledAt(thread, incarnationOf(session));
+    if (beats !== undefined && this.#isLive(thread, session))
+      this.#memory.views.endSession(thread, beats);
     if (this.#isLive(thread, session)) return false;
     // Another thread may have been faster, and have died before its notice.
     this.#memory.threads.notice();
@@ -195,7 +200,7 @@ export class Sessions {
     const thread = threads.get(incarnation);
     if (thread === undefined) return 'dead';
     if (!this.#isLive(thread, session)) return 'ended';
-    return this.#stalls.isStalled(thread, incarnation) ? 'stalled' : 'alive';
+    return this.#stalls.stalledAt(thread, incarnation) === undefined ? 'alive' : 'stalled';
   }
 
   #isLive(thread: ThreadIndex, session: SessionId): boolean {

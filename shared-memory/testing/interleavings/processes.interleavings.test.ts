@@ -1,0 +1,61 @@
+/** A gateway says which threads live, while another thread reads it. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { allocateProcessTable, ProcessTable } from '../../process-table.ts';
+import { assertFinds, explore } from './explorer.ts';
+import type { Program } from './machine.ts';
+import { quietly } from './watched-memory.ts';
+
+const processes = suite('processes interleavings');
+
+/** Of the threads up to this one, it alone lives. */
+function say(table: ProcessTable, thread: number): void {
+  table.setLiving(new Map([[0, { upTo: thread, living: [[thread, 0]] }]]));
+}
+
+type Write = (table: ProcessTable, buffer: SharedArrayBuffer) => void;
+
+const writeWell: Write = (table) => say(table, 5);
+
+/** Broken on purpose: it changes the list that is valid. */
+const writeInPlace: Write = (_table, buffer) => {
+  const words = new Int32Array(buffer);
+  const [version, upTo, thread] = [2, 18, 20];
+  Atomics.store(words, upTo, 6);
+  Atomics.store(words, thread, 6);
+  Atomics.add(words, version, 2);
+};
+
+/** The gateway may die. Otherwise its successor writes the very list that the thread began to read. */
+function read(write: Write): Program {
+  const buffer = allocateProcessTable();
+  const view = (): ProcessTable => quietly(() => new ProcessTable(buffer));
+  const after = new ProcessTable(buffer);
+  for (const thread of [3, 4]) say(after, thread);
+  return {
+    threads: {
+      gateway: () => write(view(), buffer),
+      successor: () => say(view(), 6),
+      thread: () => {
+        const table = view();
+        return [6, 3].map((one) => table.lifeOf(one, 0));
+      },
+    },
+    startsAfter: { successor: ['gateway'] },
+    killable: ['gateway'],
+    atEnd(glance) {
+      assert.equal(glance.thread('thread').outcome, ['alive', 'dead'], 'no thread has said that');
+      assert.equal([after.lifeOf(5, 0), after.lifeOf(6, 0)], ['dead', 'alive']);
+    },
+  };
+}
+
+processes('a reader sees what was said at one time, even if the gateway dies', () => {
+  explore('processes', () => read(writeWell), { kills: 1 });
+});
+
+processes('finds words that change while they are read', () => {
+  assertFinds(/no thread has said that/, () => explore('in place', () => read(writeInPlace)));
+});
+
+processes.run();
