@@ -23,8 +23,6 @@ const [BUSY_MS, RESTING_MS] = [3, 120];
 const LOOK_MS = 0.5;
 /** A thread that appends less between two looks rests. */
 const APPENDS_AT_REST = 64;
-/** On disk even a busy thread writes one after so many: the next start has no thread to ask. */
-const APPENDS_ON_DISK_MAX = 2 ** 16;
 /** Unasked, the states must take at most this part of what was written since the last checkpoint. */
 const PART_UNASKED = 1 / 8;
 
@@ -51,7 +49,7 @@ export class CheckpointRequests {
   /** Whether another thread waits for a checkpoint, or one is due unasked. */
   get isDue(): boolean {
     const isAsked = this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
-    return isAsked || this.#isResting || this.#isLongOnDisk();
+    return isAsked || this.#isResting;
   }
 
   /** Up to where a checkpoint is due; undefined: up to where this thread has played. Due once. */
@@ -112,12 +110,6 @@ export class CheckpointRequests {
   /** What the newest checkpoint in the log covers. */
   *#newest(): Procedure<Position> {
     return (yield* newestCheckpoint(this.#client, this.#loader))?.covered ?? 0;
-  }
-
-  #isLongOnDisk(): boolean {
-    const { counters, memory } = this.#client;
-    const isLong = counters.appends - this.#then.appends >= APPENDS_ON_DISK_MAX;
-    return isLong && memory.sequencer.isKept && this.#isWorth();
   }
 
   #hasOthers(): boolean {
