@@ -13,13 +13,16 @@ export interface Pairs extends AsyncDisposable {
 }
 
 const MAP = 'keys';
-/** A transaction that gives up would be cheap. */
+/** Where threads compete: a transaction that gives up would be cheap. */
 export const TRY_ON = { retries: 1_000_000 };
 
 /** Opens them for the calling thread. */
-export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
+export async function openPairs(
+  place: TangoPlace | FilePlace,
+  options?: typeof TRY_ON,
+): Promise<Pairs> {
   if (place.store === 'tangolog')
-    return pairsIn(await attach(place.handle, { link: place.link }), TRY_ON);
+    return pairsIn(await attach(place.handle, { link: place.link }), options);
   const { blocking, transact, ...store } = openFile(place);
   return {
     get: (key) => blocking.get(key) as number | undefined,

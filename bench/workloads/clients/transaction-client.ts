@@ -92,7 +92,7 @@ async function openStore(task: TransactionTask): Promise<Store> {
   const { client, own, sharePercent, keys } = task;
   const first = own === 'keys' ? client * keys : 0;
   if (task.store !== 'tangolog') {
-    const pairs = await openPairs(task);
+    const pairs = await openPairs(task, TRY_ON);
     if (own === 'keys' || client === 0) {
       pairs.transact(() => {
         for (let key = first; key < first + keys; key++) pairs.set(key, 0);
