@@ -26,9 +26,9 @@ async function callsOf(tango: Tango): Promise<Calls> {
   return {
     'map.get': [14, () => map.get('a')],
     'log.appendSync': [41, () => tango.log.appendSync(payload)],
-    'map.setSync': [51, () => map.setSync('a', 1)],
-    'map.set': [116, () => map.set('a', 1)],
-    'transactSync that reads a key and writes it': [88, () => tango.transactSync(add)],
+    'map.setSync': [50, () => map.setSync('a', 1)],
+    'map.set': [100, () => map.set('a', 1)],
+    'transactSync that reads a key and writes it': [82, () => tango.transactSync(add)],
     'transact that reads a key and writes it': [114, () => tango.transact(add)],
   };
 }

@@ -338,6 +338,43 @@ rules('what decides a commit is held, from before the body runs until it is deci
   assert.equal(all(), [none], 'a body without changes, or one that throws');
 });
 
+for (const keys of [['x'], ['x', 'y']]) {
+  rules(
+    `a commit of ${keys} leaves its reads out only at the position of its snapshot`,
+    async () => {
+      const { tango, writer } = await world();
+      const [own, other] = await Promise.all(
+        [writer, tango].map((one) => one.map<string, number>('m')),
+      );
+      const unset = 'a key that is only read'.repeat(10);
+      const add = (between: () => void): [runs: number, value: unknown, hasReads: boolean] => {
+        let runs = 0;
+        writer.beforeAppendAtOnce(between);
+        writer.transactSync(() => {
+          runs++;
+          const value = own.get(unset) ?? own.get('x') ?? 0;
+          for (const key of keys) own.setSync(key, value + 1);
+        });
+        const entry = tango.log.readSync(tango.log.tailSync() - 1);
+        return [
+          runs,
+          other.get('x'),
+          'payload' in entry && Buffer.from(entry.payload).includes(unset),
+        ];
+      };
+      assert.equal(
+        add(() => {}),
+        [1, 1, false],
+      );
+      assert.equal(
+        add(() => other.setSync('z', 0)),
+        [1, 2, true],
+      );
+      assert.equal(add(() => other.setSync('x', 10)).slice(0, 2), [2, 11]);
+    },
+  );
+}
+
 rules('an entry that a read has played before its writer is told is not played again', async () => {
   const { tango } = await withThreads();
   const writer = await attachScripted(tango.handle, 'mailbox');

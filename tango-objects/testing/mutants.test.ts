@@ -6,6 +6,7 @@ import { RECOVERY_MUTANTS } from '../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../runtime/testing/simulation/mutant-copy.ts';
 import { ANOMALY_MUTANTS } from './anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
+import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { WATCHING_MUTANTS } from './watching-mutants.ts';
 
@@ -16,6 +17,7 @@ testMutants(mutants, [
   ...RECOVERY_MUTANTS,
   ...ANOMALY_MUTANTS,
   ...JOURNAL_MUTANTS,
+  ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...WATCHING_MUTANTS,
 ]);

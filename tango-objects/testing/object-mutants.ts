@@ -230,6 +230,12 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
+    what: 'a commit without its reads takes a position above its snapshot',
+    file: 'shared-memory/lane',
+    edits: [['? only + 1', '? only + 2']],
+    seenBy: [COMMITS, 'leaves its reads out'],
+  },
+  {
     what: 'a part of a body that has thrown stays',
     file: TRANSACTION,
     edits: [['this.#changes.splice(first)', 'this.#changes.splice(Infinity)']],

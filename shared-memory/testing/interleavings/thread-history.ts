@@ -72,7 +72,8 @@ export class ThreadHistory {
       outcome = recording(
         (access) => {
           if (step === past.length) {
-            pending = access;
+            // The first one: a `finally` may make another while the thread is stopped.
+            pending ??= access;
             throw SUSPEND;
           }
           const { access: expected, result: recorded } = past[step++];
