@@ -28,10 +28,11 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
   }
 }
 
-/** Undefined when the state was built anew meanwhile. */
+/** Undefined when the state is not built yet, as while a store is opened, or was built anew meanwhile. */
 function* takeRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> {
   const { sequencer } = client.memory;
   const built = sequencer.builtEpoch();
+  if (built === 0) return undefined;
   const records: StreamRecord[] = [];
   for (;;) {
     if (!sequencer.tryLock(client.incarnation)) {

@@ -5,6 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { appendSystemEntry } from '../../runtime/log/append-entry.ts';
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Position, StreamId } from '../../runtime/log/log-entry.ts';
@@ -147,6 +148,12 @@ export class ScriptedTango extends Tango {
         failed,
       });
     });
+  }
+
+  /** Appends an entry of the log's own. */
+  appendSystem(payload: Uint8Array): void {
+    const { link } = this.#parts;
+    link.runSync(appendSystemEntry(link.client, payload));
   }
 
   /** Calls `before` each time that this client is about to load the trim mark. */
