@@ -60,7 +60,7 @@ kept('a lone caller syncs in its own turn, until another one comes', () => {
     let told = 0;
     for (let i = 0; i < callers; i++) results.when(() => told++);
     assert.is(told, 0);
-    const [task, atOnce] = asked.pop()!;
+    const [task, atOnce] = asked.splice(0)[0];
     task();
     assert.is(told, callers);
     return atOnce;
@@ -69,6 +69,25 @@ kept('a lone caller syncs in its own turn, until another one comes', () => {
   assert.equal([lone.indexOf(true), lone.lastIndexOf(false)], [16, 31]);
   isAtOnce(2);
   assert.not(isAtOnce(1));
+});
+
+kept('the callers of one turn ask the journal once, at its end', () => {
+  const client = clientOfKept();
+  const atEnd: (() => void)[] = [];
+  let requests = 0;
+  client.run = () => void requests++;
+  const results = new KeptResults(client, {
+    kick() {},
+    own: undefined,
+    soon: (task) => atEnd.push(task),
+  });
+  for (let i = 0; i < 3; i++) {
+    client.memory.sequencer.setTail(client.tail() + 1);
+    results.when(() => {});
+  }
+  assert.equal([requests, atEnd.length], [0, 1]);
+  atEnd[0]();
+  assert.is(requests, 1);
 });
 
 kept.run();

@@ -115,6 +115,7 @@ export class KeptResults {
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
   #writesSoon = false;
+  #asksSoon = false;
   #lone = 0;
 
   constructor(client: LogAccess, thread: KeptThread) {
@@ -162,7 +163,12 @@ export class KeptResults {
     const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
     const isQuick = journalPen.isOffered && journalFigures[Figure.LAST_MS] < OWN_SYNC_MS_MAX;
     this.#lone = isAlone ? this.#lone + 1 : 0;
-    if (!isAlone || !isQuick) return this.ask();
+    if (!isAlone || !isQuick) {
+      // At the end of the turn, so that one sync serves all of its changes.
+      if (!this.#asksSoon) this.#thread.soon(() => this.ask(), true);
+      this.#asksSoon = true;
+      return;
+    }
     const isAtOnce = this.#lone > LONE_MAX && this.#lone % LONE_MAX !== 0;
     if (!this.#writesSoon) this.#thread.soon(this.#writeOrAsk, isAtOnce);
     this.#writesSoon = true;
@@ -187,6 +193,7 @@ export class KeptResults {
 
   /** Asks the journal for what callers wait for. */
   ask(): void {
+    this.#asksSoon = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
     this.#isRunning = true;
     this.#client.run(this.#serve(), {
