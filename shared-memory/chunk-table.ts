@@ -197,15 +197,11 @@ export class ChunkTable {
     let entries = 0;
     for (let chunk = 0; chunk < this.count; chunk++) {
       const state = Atomics.load(this.#words, STATE + chunk * RECORD_WORDS);
-      if (state === ChunkState.FREE) {
-        entries += inFree;
-        continue;
-      }
       const isRetired = state === ChunkState.PARTIAL;
       // Without a trim no chunk gets free, and looking at the limits is what takes long.
       const isTrimmed = isRetired && watermark > 0 && this.usedLimit(chunk) <= watermark;
       const isLeased = state > ChunkState.FREE;
-      if (isTrimmed || (isLeased && tenant === undefined)) {
+      if (state === ChunkState.FREE || isTrimmed || (isLeased && tenant === undefined)) {
         entries += inFree;
       } else if (isRetired || state === tenant) {
         entries += Math.floor((this.chunkBytes - this.used(chunk)) / bytes);

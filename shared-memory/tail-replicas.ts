@@ -3,11 +3,13 @@
  * one flight. Memory is wiped or reclaimed only after every flight that began before (quiescence.ts), so one
  * look at the limits is enough, and nothing has to be confirmed afterwards.
  */
-import type { EntryReader } from './entry-reader.ts';
 import type { UnitMemory } from './unit-memory.ts';
 
-interface TailReplica {
+export interface TailReplica {
   readonly unit: UnitMemory;
+  /** All of its memory. */
+  readonly bytes: Buffer;
+  readonly fields: DataView;
   /** Address of its first position. */
   readonly start: number;
   /** Addresses in [lowest, end) are neither trimmed nor of the lap below. */
@@ -22,7 +24,16 @@ export class TailReplicas {
   /** `from`: first position of the range. Positions go round the chains. */
   constructor(from: number, replicas: readonly Pick<TailReplica, 'unit' | 'start'>[]) {
     this.#from = from;
-    this.#replicas = replicas.map((one) => ({ ...one, lowest: 0, end: 0 }));
+    this.#replicas = replicas.map((one) => {
+      const { buffer } = one.unit.bytes;
+      return {
+        ...one,
+        bytes: Buffer.from(buffer),
+        fields: new DataView(buffer),
+        lowest: 0,
+        end: 0,
+      };
+    });
   }
 
   /** In flight, under a projection that was the latest one THEN. */
@@ -33,15 +44,15 @@ export class TailReplicas {
     }
   }
 
-  /** In the same flight: locates the entry at `position`; undefined if it is not here, or not yet. */
-  find(position: number): EntryReader | undefined {
+  /** In the same flight: the replica whose reader has located the entry; undefined: none has it yet. */
+  find(position: number): TailReplica | undefined {
     const relative = position - this.#from;
     const count = this.#replicas.length;
     if (relative < 0 || count === 0) return undefined;
     const round = count === 1 ? relative : Math.floor(relative / count);
-    const { unit, start, lowest, end } = this.#replicas[relative - round * count];
-    const address = start + round;
-    if (address < lowest || address >= end) return undefined;
-    return unit.reader.find(address, position) ? unit.reader : undefined;
+    const replica = this.#replicas[relative - round * count];
+    const address = replica.start + round;
+    if (address < replica.lowest || address >= replica.end) return undefined;
+    return replica.unit.reader.find(address, position) ? replica : undefined;
   }
 }

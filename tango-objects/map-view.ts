@@ -4,6 +4,7 @@ import { invalid } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
+import { MAY_LACK_EFFECT } from '../runtime/objects/base/replicated-object.ts';
 import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { MapChange } from './described-changes.ts';
@@ -133,7 +134,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** @internal A class of the application may have a hasEffect() of its own. */
-  protected override mayLackEffect(operation: Operation<K>): boolean {
+  protected override [MAY_LACK_EFFECT](operation: Operation<K>): boolean {
     return operation[0] !== SET || this.hasEffect !== MapView.prototype.hasEffect;
   }
 

@@ -19,8 +19,9 @@ const CALLS = 5;
 
 type Calls = Readonly<Record<string, readonly [most: number, call: () => unknown]>>;
 
-async function callsOf(tango: Tango): Promise<Calls> {
+async function callsOf(tango: Tango, other: Tango): Promise<Calls> {
   const map = await tango.map<string, number>('m');
+  const [written, read] = [await other.map('n'), await tango.map('n')];
   const payload = new Uint8Array(8);
   const add = (): void => map.setSync('a', (map.get('a') ?? 0) + 1);
   return {
@@ -30,6 +31,10 @@ async function callsOf(tango: Tango): Promise<Calls> {
     'map.set': [100, () => map.set('a', 1)],
     'transactSync that reads a key and writes it': [82, () => tango.transactSync(add)],
     'transact that reads a key and writes it': [114, () => tango.transact(add)],
+    'map.setSync, and the get of another client that plays it': [
+      108,
+      () => [written.setSync('a', 1), read.get('a')],
+    ],
   };
 }
 
@@ -48,7 +53,8 @@ async function countOf(session: Session, call: () => unknown): Promise<number> {
 }
 
 functions('are few', async () => {
-  const calls = await callsOf(await logs.openWithThreads());
+  const tango = await logs.openWithThreads();
+  const calls = await callsOf(tango, await logs.attach(tango));
   for (let i = 0; i < WARM_UP; i++) for (const [, call] of Object.values(calls)) await call();
   const session = new Session();
   session.connect();

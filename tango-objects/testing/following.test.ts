@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { Follower } from '../../runtime/objects/playback/follower.ts';
-import { EntryLoader } from '../../runtime/objects/records/entry-loader.ts';
+import { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SequencerMemory } from '../../shared-memory/sequencer-memory.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until } from '../../shared-memory/testing/within.ts';
@@ -29,16 +29,16 @@ following.after.each(() => logs.close());
 
 /** How often an entry of the log is looked at while `body` runs. */
 async function looks(body: () => unknown): Promise<number> {
-  const { tryLoad } = EntryLoader.prototype;
+  const { find } = EntryReader.prototype;
   let count = 0;
-  EntryLoader.prototype.tryLoad = function (...args) {
+  EntryReader.prototype.find = function (...args) {
     count++;
-    return tryLoad.apply(this, args);
+    return find.apply(this, args);
   };
   try {
     await body();
   } finally {
-    EntryLoader.prototype.tryLoad = tryLoad;
+    EntryReader.prototype.find = find;
   }
   return count;
 }
@@ -185,9 +185,10 @@ following('a thread that has closed the log writes no checkpoint for others', as
 });
 
 inLongRun(following)(
-  'after much that was written, a thread that rests leaves little to play',
+  'after much that was written, a thread that rests on disk leaves little to play',
   async () => {
-    const [one, other] = await two();
+    const one = await logs.openKept('later');
+    const other = await logs.attach(one);
     const [map, same] = [await one.map('m'), await other.map('m')];
     for (let i = 0; i < MANY; i++) same.setSync('x', i);
     await until('a checkpoint', () => other.stats().all.checkpoints > 0);
@@ -240,6 +241,16 @@ following('a thread that never rests shows what it does', async () => {
 
 /** Many times the longest rest between two looks. */
 const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
+
+following('in memory no checkpoint is written while no thread joins', async () => {
+  const one = await logs.openWithThreads({ directory: undefined, durability: undefined });
+  const map = await one.map('m');
+  const taken = await checkpointsOf(async () => {
+    for (let i = 0; i < MANY; i++) map.setSync('x', i);
+    await sometime();
+  });
+  assert.is(taken, 0);
+});
 
 inLongRun(following)(
   'a thread whose log was closed by its owner does not look any more',

@@ -31,6 +31,10 @@ export class OpenedLogs {
     return this.add(await open({ ...this.#kept(), ...this.#defaults, ...options }));
   }
 
+  openKept(durability: typeof KEPT): Promise<Tango> {
+    return this.openWithThreads(this.#kept(durability));
+  }
+
   /** A further client in this thread, with views of its own. */
   async attach(tango: Tango): Promise<Tango> {
     return this.add(await attach(tango.handle));
@@ -47,11 +51,11 @@ export class OpenedLogs {
     for (const directory of this.#directories.splice(0)) rmSync(directory, { recursive: true });
   }
 
-  #kept(): OpenOptions {
-    if (KEPT === undefined) return {};
+  #kept(durability = KEPT): OpenOptions {
+    if (durability === undefined) return {};
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
     this.#directories.push(directory);
-    return { directory, durability: KEPT };
+    return { directory, durability };
   }
 }
 

@@ -10,12 +10,12 @@ import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts'
 import { CONFLICT_WINDOW } from '../../runtime/objects/playback/judge.ts';
 import {
   type Commit,
-  decodeBatch,
   decodeRecord,
   RecordKind,
   type Update,
 } from '../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
+import { decodeBatch } from '../../runtime/testing/decode-batch.ts';
 import { amount, inLongRun } from '../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../tango.ts';
 import { TangoMap } from '../tango-map.ts';

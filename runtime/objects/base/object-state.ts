@@ -15,7 +15,7 @@ import { crc32 } from 'node:zlib';
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { Position } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
-import type { Update } from '../records/record.ts';
+import { NO_BYTES, type Update } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
 
@@ -191,8 +191,9 @@ export class RecordedHistory {
     this.#refers = refers;
   }
 
-  apply({ bytes, start, end }: Update, { position, index, update, from }: LogReference): void {
-    this.#changes.push([bytes.slice(start, end), position, index, update, from]);
+  apply({ bytes, start, end, operation }: Update, at: LogReference): void {
+    const own = bytes === NO_BYTES ? encodeValue(operation, 'the change') : bytes.slice(start, end);
+    this.#changes.push([own, at.position, at.index, at.update, at.from]);
   }
 
   state(): Uint8Array {

@@ -25,6 +25,9 @@ import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
 
+/** @internal See ObjectPlayer. A symbol: every name may be taken by a class of the application. */
+export const MAY_LACK_EFFECT = Symbol();
+
 export abstract class ReplicatedObject<Operation = unknown> {
   readonly name: string;
   readonly #binding: ObjectBinding;
@@ -66,7 +69,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
       begin: () => this.#begin(),
       make: (update) => this.#play(update, new TrialContext(update), true),
       hasEffect: this.#hasEffect,
-      mayLackEffect: (operation) => this.mayLackEffect(operation as Operation),
+      mayLackEffect: (operation) =>
+        this[MAY_LACK_EFFECT]?.(operation as Operation) ?? !!this.hasEffect,
     });
   }
 
@@ -86,10 +90,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
    */
   protected hasEffect?(operation: Operation): boolean;
 
-  /** @internal See ObjectPlayer. */
-  protected mayLackEffect(_operation: Operation): boolean {
-    return this.hasEffect !== undefined;
-  }
+  protected [MAY_LACK_EFFECT]?(operation: Operation): boolean;
 
   /** The whole state as a value, from which restore() makes the same view. */
   protected abstract checkpoint(): unknown;

@@ -16,8 +16,8 @@ export class StandingViews {
   #order = this.left.keys();
 
   /**
-   * @internal Use `Playback.standing`. It is in `unfinished` while views are left. `tryLook` runs its
-   * argument, unless the views are not at rest.
+   * @internal Use `Playback.standing`. It is in `unfinished` at least while views are left. `tryLook` runs
+   * its argument, unless the views are not at rest.
    */
   constructor(
     unfinished: Set<StandingViews>,

@@ -95,7 +95,7 @@ export class Outbox {
   /**
    * While isOpen: sends one change on the straight way. Returns what became of it; a Settled if that is not
    * known yet; undefined if nothing was sent. `bytes`: of its operations. A commit holds its own snapshot.
-   * `only`: no other position will do.
+   * `only`: no later position will do.
    */
   trySend(
     record: ObjectRecord,
@@ -411,10 +411,7 @@ export class Outbox {
   ): CallSteps<void> {
     const { client, holds, playback } = this.#world;
     this.#outcomes.set(number, undefined);
-    this.#tell(
-      changes.filter((one) => !one.asksOutcome),
-      undefined,
-    );
+    this.#tell(changes.filter((one) => !one.asksOutcome));
     let failure: unknown = passed(position);
     try {
       yield* ran(client, playback.playTo(position + 1));
@@ -431,7 +428,7 @@ export class Outbox {
     }
   }
 
-  #tell(changes: readonly Change[], outcomes: readonly RecordOutcome[] | undefined): void {
+  #tell(changes: readonly Change[], outcomes?: readonly RecordOutcome[]): void {
     for (let i = 0; i < changes.length; i++) {
       const { asksOutcome, completion, index } = changes[i];
       completion.done(asksOutcome ? outcomes?.[i] : undefined, index);

@@ -36,8 +36,6 @@ export interface SentNow {
 
 export class Straight {
   readonly #world: StraightWorld;
-  /** Other links, and a paced client, take every step by itself. */
-  readonly #isPossible: boolean;
   readonly #bytesMax: number;
   /** The notices when nothing stood against it. */
   #seen = CLOSED;
@@ -47,7 +45,6 @@ export class Straight {
 
   constructor(world: StraightWorld) {
     this.#world = world;
-    this.#isPossible = world.client.isStraight;
     this.#bytesMax = Math.min(BYTES_MAX, world.client.memory.sizes.entryBytesMax);
   }
 
@@ -68,13 +65,13 @@ export class Straight {
       memory.threads.notices() === this.#seen &&
       counters.appends < this.#appendsEnd &&
       counters.appendedBytes < this.#bytesEnd;
-    return isKnown || (this.#isPossible && this.#look());
+    return isKnown || (this.#world.client.isStraight && this.#look());
   }
 
   /**
    * Appends the entry with this number, and plays it. `size`: at least. `asksOutcome`: what others append
    * until then must be there to be played, so the views' position is held while the outcomes are unknown;
-   * `isHeld`: the caller does that. `only`: no other position will do. undefined: it is not in the log.
+   * `isHeld`: the caller does that. `only`: no later position will do. undefined: it is not in the log.
    */
   append(
     number: number,

@@ -54,13 +54,13 @@ type Outcome<T> = Attempt<T> | Failure | typeof LOST;
 
 /** How far a transaction has come that did not end at once. */
 interface Begun<T> {
-  readonly isLost: boolean;
+  readonly isLost?: boolean;
   /** Its record was sent. */
   readonly attempt?: Attempt<T>;
-  readonly outcome?: Settled<RecordOutcome | undefined>;
+  readonly outcome?: Settled<RecordOutcome | undefined> | undefined;
 }
 
-const NOT_BEGUN: Begun<never> = { isLost: false };
+const NOT_BEGUN: Begun<never> = {};
 
 export class Transactions {
   readonly #world: ChangeContext;
@@ -197,12 +197,11 @@ export class Transactions {
   /** On the straight way, behind what other threads have appended. undefined: it has taken effect. */
   #tryCommit<T>(attempt: Attempt<T>, record: Commit, term: number): Begun<T> | undefined {
     const told = this.#world.outbox.trySend(record, record.reads.length > 0, attempt.bytes, term);
-    if (told === undefined) return { isLost: false, attempt };
-    if (told instanceof Settled) return { isLost: false, attempt, outcome: told };
+    if (told === undefined || told instanceof Settled) return { attempt, outcome: told };
     if (told.committed) return undefined;
     const outcome = new Settled<RecordOutcome | undefined>();
     outcome.done(told);
-    return { isLost: false, attempt, outcome };
+    return { attempt, outcome };
   }
 
   /**
@@ -215,7 +214,7 @@ export class Transactions {
     term = this.#world.outbox.session.term,
   ): CallSteps<T> {
     const { holds, outbox, precedence } = this.#world;
-    let { isLost, attempt: first, outcome: awaited } = begun;
+    let { isLost = false, attempt: first, outcome: awaited } = begun;
     let conflicts = isLost ? 1 : 0;
     try {
       precedence.hasPlayed();

@@ -4,8 +4,8 @@
  *
  *   far behind ──▶ ask ──▶ notice ──▶ another thread's next change: a checkpoint ──▶ play the rest
  *
- * That is advice: without an answer the thread plays everything itself. A thread that rests after many
- * changes writes one unasked, so that later threads, and the next start from disk, have little to play.
+ * That is advice: without an answer the thread plays everything itself. The next start from disk, and another
+ * process of a cluster, cannot ask. For those, a thread that rests after many changes writes one unasked.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { Right } from '../../../shared-memory/view-table.ts';
@@ -23,6 +23,8 @@ const [BUSY_MS, RESTING_MS] = [3, 120];
 const LOOK_MS = 0.5;
 /** A thread that appends less between two looks rests. */
 const APPENDS_AT_REST = 64;
+/** On disk even a busy thread writes one after so many, or each start would play them again. */
+const APPENDS_ON_DISK_MAX = 2 ** 16;
 /** Unasked, the states must take at most this part of what was written since the last checkpoint. */
 const PART_UNASKED = 1 / 8;
 
@@ -48,8 +50,10 @@ export class CheckpointRequests {
 
   /** Whether another thread waits for a checkpoint, or one is due unasked. */
   get isDue(): boolean {
-    const isAsked = this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
-    return isAsked || this.#isResting;
+    const { counters, memory } = this.#client;
+    const isAsked = memory.views.asked() > this.#settled && this.#waiting === 0;
+    const isLong = counters.appends - this.#then.appends >= APPENDS_ON_DISK_MAX;
+    return isAsked || this.#isResting || (isLong && memory.sequencer.isKept && this.#isWorth());
   }
 
   /** Up to where a checkpoint is due; undefined: up to where this thread has played. Due once. */
@@ -70,6 +74,7 @@ export class CheckpointRequests {
 
   /** Call now and then. */
   lookForRest(): void {
+    if (!this.#client.memory.sizes.isKept && this.#client.gateway === undefined) return;
     const { appends } = this.#client.counters;
     const rests = appends - this.#appendsSeen < APPENDS_AT_REST;
     this.#isResting = rests && appends - this.#then.appends >= ENTRIES_MIN && this.#isWorth();

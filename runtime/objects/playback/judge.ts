@@ -240,10 +240,8 @@ function isOfOneObject(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
   const { object } = record.reads[0];
-  return (
-    record.reads.every((read) => read.object === object) &&
-    record.updates.every((update) => update.object === object)
-  );
+  const isOfIt = (one: { object: number }): boolean => one.object === object;
+  return record.reads.every(isOfIt) && record.updates.every(isOfIt);
 }
 
 function told(records: Records, aborted: Aborted | undefined): boolean[] {

@@ -107,7 +107,7 @@ export class Playback {
   unhost(object: ObjectId): void {
     this.#changing(object);
     // The next one in the same stream may be hosted already.
-    if (this.players.delete(object)) this.#streams.delete(streamOf(object));
+    if (this.players.delete(object)) this.#streams.remove(streamOf(object));
   }
 
   /**
@@ -244,6 +244,8 @@ export class Playback {
 
   /** Plays the next entries, as far as nothing has to be read first. Returns how many records they have. */
   #trySome(limit: Position): number {
+    // Once for all of them: see #take().
+    if (this.#client.flight.depth > 0) return this.#client.outside(() => this.#trySome(limit));
     let records = 0;
     const loaded = this.loader.tryLoadSome(this.position, limit, this.#streams);
     for (const { position, batch } of loaded) {
@@ -389,7 +391,7 @@ export class Playback {
   *#passTrimmed(limit: Position): Procedure<boolean> {
     const trimmed = Math.min(limit, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
-    for (const stream of this.#streams) {
+    for (const stream of this.#streams.keys()) {
       if (!(yield* isUnchanged(this.#client, stream, this.position, trimmed))) return false;
     }
     this.position = trimmed;

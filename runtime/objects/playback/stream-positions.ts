@@ -1,5 +1,4 @@
 /** Where the log has entries of some streams, for a pass that may be far behind. */
-import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import {
   type LogClient,
   type Position,
@@ -19,43 +18,29 @@ const LONG = 256;
 /** Writing and reading this much of a checkpoint takes as long as playing an entry. */
 const BYTES_PER_ENTRY = 64;
 
-/** The streams of some objects. Several objects may have the same stream, one after the other. */
-export class ObjectStreams implements StreamSet {
-  readonly #objects = new Map<StreamId, number>();
-
-  get size(): number {
-    return this.#objects.size;
-  }
-
-  has(stream: StreamId): boolean {
-    return this.#objects.has(stream);
-  }
-
+/** The streams of some objects, and how many have each: one object may follow another in its stream. */
+export class ObjectStreams extends Map<StreamId, number> {
   add(stream: StreamId): void {
-    this.#objects.set(stream, (this.#objects.get(stream) ?? 0) + 1);
+    this.set(stream, (this.get(stream) ?? 0) + 1);
   }
 
-  delete(stream: StreamId): void {
-    const others = (this.#objects.get(stream) ?? 0) - 1;
-    if (others > 0) this.#objects.set(stream, others);
-    else this.#objects.delete(stream);
-  }
-
-  [Symbol.iterator](): Iterator<StreamId> {
-    return this.#objects.keys();
+  remove(stream: StreamId): void {
+    const others = (this.get(stream) ?? 0) - 1;
+    if (others > 0) this.set(stream, others);
+    else this.delete(stream);
   }
 }
 
 /** Where `streams` have entries in [from, limit), ascending; undefined: in more than `most` places. */
 export function* positionsOf(
   client: LogClient,
-  streams: Iterable<StreamId>,
+  streams: ObjectStreams,
   from: Position,
   limit: Position,
   most = DENSE * (limit - from),
 ): Procedure<Position[] | undefined> {
   const positions = new Set<Position>();
-  for (const stream of [...streams]) {
+  for (const stream of [...streams.keys()]) {
     const reader = new StreamReader(client, stream, from);
     if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
     for (const position of reader.takeKnown(limit)) positions.add(position);

@@ -2,12 +2,11 @@
 import type { ProjectionMap } from '../../../actors/projection.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
-import type { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
-import { TailReplicas } from '../../../shared-memory/tail-replicas.ts';
+import { type TailReplica, TailReplicas } from '../../../shared-memory/tail-replicas.ts';
 import { type LogClient, Look, type Position, type Procedure, readPosition } from './log.ts';
-import { type RecordBatch, readBatch } from './record.ts';
+import { NO_BYTES, type RecordBatch, readBatch } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
 /** 'undecided': reading the position will decide it. */
@@ -23,7 +22,6 @@ export interface LoadedEntry {
 
 /** Records: a seal waits for the flight, and other work of the thread until they are played. */
 const LOADED_AT_ONCE = 16;
-const NO_BYTES = new Uint8Array(0);
 
 export class EntryLoader {
   readonly #client: LogClient;
@@ -62,11 +60,11 @@ export class EntryLoader {
       // AFTER that look: what a prefix trim has begun with is gone, whatever the units know of it.
       const trimmed = sequencer.trimMark();
       for (let position = from; position < limit && records < LOADED_AT_ONCE; ) {
-        const reader = position < trimmed ? undefined : this.#tails.find(position);
+        const replica = position < trimmed ? undefined : this.#tails.find(position);
         const batch =
-          reader === undefined
+          replica === undefined
             ? this.tryLoad(position, streams)
-            : this.#read(reader, position, streams);
+            : this.#read(replica, position, streams);
         if (batch === undefined) break;
         loaded.push({ position, batch });
         records += typeof batch === 'string' ? 1 : batch.records.length;
@@ -84,18 +82,22 @@ export class EntryLoader {
     this.#map = map;
     // A chain without a replica is left to look().
     if (extents.some(({ chain }) => chain.length === 0)) return new TailReplicas(0, []);
-    return new TailReplicas(
-      from,
-      extents.map(({ chain, start }) => ({ unit: memory.unit(chain[chain.length - 1]), start })),
-    );
+    const tails = extents.map(({ chain, start }) => ({ unit: memory.unit(chain.at(-1)!), start }));
+    return new TailReplicas(from, tails);
   }
 
-  /** What a reader has located that needs no confirmation. */
-  #read(reader: EntryReader, position: Position, streams: StreamSet): LoadedBatch {
+  /** Reads in place what was located. Its payload is copied only if it holds more than flat operations. */
+  #read({ unit, bytes, fields }: TailReplica, position: Position, streams: StreamSet): LoadedBatch {
+    const { reader } = unit;
     if (reader.kind !== EntryKind.OBJECTS) return 'nothing';
     if (!reader.isOfAny(streams)) return 'foreign';
-    if (!this.#place.load(reader)) throw new Error('an entry that is in the log is not too long');
-    return readBatch(new RecordReader(this.#place.keep(), position));
+    const { payloadOffset: start, payloadBytes } = reader;
+    const payload = { bytes, fields, start, end: start + payloadBytes };
+    const copy = () => {
+      if (!this.#place.load(reader)) throw new Error('an entry that is in the log is not too long');
+      return this.#place.keep();
+    };
+    return readBatch(new RecordReader(payload, position, copy));
   }
 
   /** As tryLoad, but bytes [start, end) of the payload, valid until the next call; empty: not of objects. */

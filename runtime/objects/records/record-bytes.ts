@@ -23,20 +23,35 @@ export function keyBytes(key: ObjectKey | undefined): number {
 }
 
 export class RecordReader {
-  /** What it reads from; it never changes. */
-  declare readonly bytes: Buffer;
-  declare readonly fields: DataView;
+  declare bytes: Buffer;
+  declare fields: DataView;
   /** Where it reads next, and where that ends. */
   declare at: number;
-  declare readonly end: number;
+  declare end: number;
   declare readonly position: Position;
+  /** Copies the payload while it is read in the log, where it may not stay. undefined: it never changes. */
+  declare copy: (() => Payload) | undefined;
 
-  constructor({ bytes, fields, start, end }: Payload, position: Position) {
+  constructor({ bytes, fields, start, end }: Payload, position: Position, copy?: () => Payload) {
     this.bytes = bytes;
     this.fields = fields;
     this.at = start;
     this.end = end;
     this.position = position;
+    this.copy = copy;
+  }
+
+  /** BEFORE a record refers to the bytes. Returns by how much offsets have moved. */
+  keep(): number {
+    if (this.copy === undefined) return 0;
+    const { bytes, fields, end } = this.copy();
+    const shift = end - this.end;
+    this.bytes = bytes;
+    this.fields = fields;
+    this.at += shift;
+    this.end = end;
+    this.copy = undefined;
+    return shift;
   }
 
   /** Reads from `bytes` directly, without a copy. */

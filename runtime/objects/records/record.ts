@@ -16,7 +16,9 @@
  * What does not fit in an entry is sent ahead in parts, which mean nothing by themselves: only the record
  * that names them takes effect. If their writer dies before, they stay without effect.
  */
-import { joinWords } from '../../../shared-memory/words.ts';
+
+import { TWO_TO_32 } from '../../../shared-memory/words.ts';
+import { decodeFlat } from '../values/flat-value.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 import type { Position, StreamId } from './log.ts';
 import { keyBytes, RecordReader } from './record-bytes.ts';
@@ -53,13 +55,13 @@ export interface Update {
   readonly object: ObjectId;
   /** The keys that it changes; none: the whole object. */
   readonly keys: readonly ObjectKey[];
-  /** The encoded operation: [start, end) of `bytes`, which never change. */
+  /** The encoded operation: [start, end) of `bytes`, which never change. NO_BYTES: it was read in place. */
   readonly bytes: Uint8Array;
   /** [head, end) is all of the update, as a commit has it. */
   readonly head: number;
   readonly start: number;
   readonly end: number;
-  /** The operation itself, if it was made here and cannot be changed (value-codec.ts). */
+  /** The operation itself, if it was made here and cannot be changed (value-codec.ts), or read in place. */
   readonly operation: unknown;
   /** For a record that was joined from parts: the position of the first one. */
   readonly from?: Position;
@@ -155,6 +157,7 @@ export interface RecordBatch {
   readonly bytes: number;
 }
 
+export const NO_BYTES = Buffer.alloc(0);
 const NO_KEYS: readonly ObjectKey[] = [];
 
 export const RECORD_VERSION = 1;
@@ -196,24 +199,19 @@ function commitBytes({ reads, updates }: Commit): number {
   return bytes;
 }
 
-/** `payload` may be used again afterwards. Throws ERR_CORRUPT if it is not that of such an entry. */
-export function decodeBatch(payload: Uint8Array, position: Position): RecordBatch {
-  return readBatch(RecordReader.over(new Uint8Array(payload), position));
-}
-
-/** The records refer to the bytes. Throws ERR_CORRUPT. */
+/** Throws ERR_CORRUPT if the payload is not that of such an entry. */
 export function readBatch(from: RecordReader): RecordBatch {
-  const { at: start, fields } = from;
+  const { at: start, end, fields } = from;
   from.at = start + BATCH_HEADER_BYTES;
   if (from.at > from.end) throw from.corrupt('length');
   if (fields.getUint8(start) !== RECORD_VERSION) throw from.corrupt('version');
   const writer = fields.getUint32(start + 1, true);
-  const number = joinWords(fields.getUint32(start + 5, true), fields.getUint32(start + 9, true));
+  const number = fields.getUint32(start + 5, true) + fields.getUint32(start + 9, true) * TWO_TO_32;
   const count = fields.getUint16(start + 13, true);
   const records: BatchRecord[] = count === 1 ? [readRecord(from)] : [];
   for (let i = records.length; i < count; i++) records.push(readRecord(from));
   if (from.at !== from.end) throw from.corrupt('length');
-  return { writer, number, records, bytes: from.end - start };
+  return { writer, number, records, bytes: end - start };
 }
 
 export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord {
@@ -253,18 +251,25 @@ function readCommit(from: RecordReader): Commit {
 }
 
 export function readUpdate(from: RecordReader): Update {
-  const head = from.at;
+  let head = from.at;
   const object = readObject(from);
   const count = from.listLength();
   const keys = (count === 0 ? NO_KEYS : count === 1 ? [from.key()] : []) as ObjectKey[];
   while (keys.length < count) keys.push(from.key() as ObjectKey);
   for (let i = 0; i < count; i++) if (keys[i] === undefined) throw from.corrupt('key');
-  const start = from.skipCounted();
-  const { bytes, at: end } = from;
-  return { kind: RecordKind.UPDATE, object, keys, bytes, head, start, end, operation: undefined };
+  let start = from.skipCounted();
+  const operation = from.copy && decodeFlat(from.bytes, start, from.at);
+  if (operation === undefined) {
+    const shift = from.keep();
+    head += shift;
+    start += shift;
+  }
+  const bytes = operation === undefined ? from.bytes : NO_BYTES;
+  return { kind: RecordKind.UPDATE, object, keys, bytes, head, start, end: from.at, operation };
 }
 
 function readBytes(from: RecordReader): Uint8Array {
+  from.keep();
   const start = from.skipCounted();
   return from.bytes.subarray(start, from.at);
 }

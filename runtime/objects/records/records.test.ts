@@ -4,21 +4,24 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../actors/tango-error.ts';
+import { decodeBatch } from '../../testing/decode-batch.ts';
 import { bytesKept, NONE_ABORTED, RecentEntries } from '../playback/recent-entries.ts';
+import { decodeFlat } from '../values/flat-value.ts';
 import { decodeKey, encodeKey } from '../values/object-key.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import { ReadSet } from './read-set.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchRecord,
-  decodeBatch,
   type RecordBatch,
   RecordKind,
+  readBatch,
   recordBytes,
   type Update,
 } from './record.ts';
+import { RecordReader } from './record-bytes.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
-import { encodeBatch, updateWith } from './record-writer.ts';
+import { encodeBatch, updateOf, updateWith } from './record-writer.ts';
 import { APART_BYTES, signpostsInEntry } from './signposts.ts';
 
 const records = suite('records');
@@ -137,6 +140,36 @@ records('an entry comes back record by record, and is as long as was said', () =
       const told = { ...back, records: back.records.map(plain) };
       const expected = { ...batch, bytes: bytes.length, records: batch.records.map(plain) };
       assert.ok(isDeepStrictEqual(told, expected), inspect(back));
+    }),
+  );
+});
+
+records('what was read in place does not refer to the log, and is copied only if need be', () => {
+  const operation = [0, 'key', 1.5];
+  const flat = updateOf(7, ['k'], operation, () => 1);
+  const contentOf = (record: BatchRecord): unknown => {
+    if (record.kind === RecordKind.COMMIT) return record.updates.map(contentOf);
+    if (record.kind !== RecordKind.UPDATE) return plain(record);
+    const { keys, bytes, start, end } = record;
+    const value = record.operation ?? decodeFlat(Buffer.from(bytes), start, end);
+    return [keys, recordBytes(record), value ?? plain(record)];
+  };
+  const anyRecords = fc.array(fc.oneof(fc.constant(flat), anyRecord), { maxLength: 5 });
+  fc.assert(
+    fc.property(anyRecords, (all) => {
+      const payload = encoded({ writer: 1, number: 2, records: all });
+      const placed = (start: number) => {
+        const bytes = Buffer.alloc(start + payload.length);
+        bytes.set(payload, start);
+        return { bytes, fields: new DataView(bytes.buffer), start, end: bytes.length };
+      };
+      const inLog = placed(64);
+      let copies = 0;
+      const back = readBatch(new RecordReader(inLog, 3, () => placed(8 * ++copies)));
+      inLog.bytes.fill(0xff);
+      assert.ok(isDeepStrictEqual(back.records.map(contentOf), all.map(contentOf)));
+      assert.is(back.bytes, payload.length);
+      assert.ok(copies <= (all.every((one) => one === flat) ? 0 : 1));
     }),
   );
 });

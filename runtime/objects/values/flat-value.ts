@@ -63,7 +63,7 @@ export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number
 /** undefined: something else is there, or it is not intact. */
 export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[] | undefined {
   const length = bytes[start] - SHORT_ARRAY;
-  if (length < 0 || length > SHORT_ARRAY_MAX) return undefined;
+  if (start >= end || length < 0 || length > SHORT_ARRAY_MAX) return undefined;
   const values = new Array<unknown>(length);
   let at = start + 1;
   for (let i = 0; i < length; i++) {

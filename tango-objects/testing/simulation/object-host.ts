@@ -15,12 +15,12 @@ import type {
 import { Playback } from '../../../runtime/objects/playback/playback.ts';
 import { isTrimmedError } from '../../../runtime/objects/records/entry-loader.ts';
 import {
-  decodeBatch,
   isOfCheckpoint,
   type ObjectId,
   RecordKind,
 } from '../../../runtime/objects/records/record.ts';
 import type { Views } from '../../../runtime/objects/views.ts';
+import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
