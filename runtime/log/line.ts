@@ -5,19 +5,17 @@
 export class Line<T> implements Iterable<T> {
   /** The places are a ring: this one, without an element, is between the last and the first. */
   readonly #ends: Place<T>;
-  #length = 0;
+  /** Set here only. They are fields, since each change asks. */
+  length = 0;
+  first: T | undefined;
 
   constructor() {
     const ends = { element: undefined, isTaken: true } as unknown as Place<T>;
     this.#ends = ends.before = ends.next = ends;
   }
 
-  get length(): number {
-    return this.#length;
-  }
-
-  get first(): T | undefined {
-    return this.#ends.next.element;
+  get last(): T | undefined {
+    return this.#ends.before.element;
   }
 
   /** At the end; returns the place that delete() takes. */
@@ -36,9 +34,7 @@ export class Line<T> implements Iterable<T> {
   }
 
   takeAll(): T[] {
-    const all: T[] = [];
-    while (this.#length > 0) all.push(this.take() as T);
-    return all;
+    return Array.from({ length: this.length }, () => this.take() as T);
   }
 
   /** False: the element had left already. */
@@ -47,7 +43,8 @@ export class Line<T> implements Iterable<T> {
     place.isTaken = true;
     place.before.next = place.next;
     place.next.before = place.before;
-    this.#length--;
+    this.length--;
+    this.first = this.#ends.next.element;
     return true;
   }
 
@@ -58,7 +55,8 @@ export class Line<T> implements Iterable<T> {
   #addAfter(before: Place<T>, element: T): Place<T> {
     const place = { element, before, next: before.next, isTaken: false };
     place.next.before = before.next = place;
-    this.#length++;
+    this.length++;
+    this.first = this.#ends.next.element;
     return place;
   }
 }

@@ -256,4 +256,16 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     edits: [['yield* seal(client, map, change);', '']],
     seenBy: explored('1A 1F 1G', /acknowledged and lost|replicas disagree|and now as/),
   },
+  {
+    what: 'streams are checkpointed before the sequencer is built',
+    file: 'runtime/recovery/stream-checkpointer',
+    edits: [['built === 0', 'false']],
+    seenBy: ['tango-objects/testing/stream-checkpoints', 'none is written'],
+  },
+  {
+    what: 'an empty checkpoint of the streams is believed',
+    file: 'runtime/recovery/sequencer-build',
+    edits: [['&& mayBeOfStore', '&& false']],
+    seenBy: ['tango-objects/testing/stream-checkpoints', 'hides nothing'],
+  },
 ];

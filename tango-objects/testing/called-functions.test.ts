@@ -32,7 +32,7 @@ async function callsOf(tango: Tango, other: Tango): Promise<Calls> {
     'transactSync that reads a key and writes it': [82, () => tango.transactSync(add)],
     'transact that reads a key and writes it': [114, () => tango.transact(add)],
     'map.setSync, and the get of another client that plays it': [
-      108,
+      110,
       () => [written.setSync('a', 1), read.get('a')],
     ],
   };

@@ -355,16 +355,4 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     edits: [['for (const position of parts) {', 'for (const position of [...parts].reverse()) {']],
     seenBy: [COMMITS, 'a large record takes effect'],
   },
-  {
-    what: 'streams are checkpointed before the sequencer is built',
-    file: 'runtime/recovery/stream-checkpointer',
-    edits: [['built === 0', 'false']],
-    seenBy: ['tango-objects/testing/stream-checkpoints', 'none is written'],
-  },
-  {
-    what: 'an empty checkpoint of the streams is believed',
-    file: 'runtime/recovery/sequencer-build',
-    edits: [['&& mayHaveStreams', '&& false']],
-    seenBy: ['tango-objects/testing/stream-checkpoints', 'hides nothing'],
-  },
 ];

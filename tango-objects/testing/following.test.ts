@@ -242,6 +242,18 @@ following('a thread that never rests shows what it does', async () => {
 /** Many times the longest rest between two looks. */
 const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
 
+inLongRun(following)(
+  'on disk a thread that never rests writes one for the next start',
+  async () => {
+    const map = await (await logs.openKept('later', { logBytes: 64 * MIB })).map('m');
+    const setting = (count: number) => () => {
+      for (let i = 0; i < count; i++) map.setSync('x', i);
+    };
+    assert.is(await checkpointsOf(setting(3 * MANY)), 0);
+    assert.is(await checkpointsOf(setting(MANY)), 1);
+  },
+);
+
 following('in memory no checkpoint is written while no thread joins', async () => {
   const one = await logs.openWithThreads({ directory: undefined, durability: undefined });
   const map = await one.map('m');

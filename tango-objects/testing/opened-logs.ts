@@ -31,8 +31,8 @@ export class OpenedLogs {
     return this.add(await open({ ...this.#kept(), ...this.#defaults, ...options }));
   }
 
-  openKept(durability: typeof KEPT): Promise<Tango> {
-    return this.openWithThreads(this.#kept(durability));
+  openKept(durability: typeof KEPT, options?: OpenOptions): Promise<Tango> {
+    return this.openWithThreads({ ...options, ...this.#kept(durability) });
   }
 
   /** A further client in this thread, with views of its own. */

@@ -58,6 +58,8 @@ checkpoints(
       await tango.close();
       tango = await open({ directory });
       assert.is(streamsOf(tango), streams, 'after a start');
+      // As a builder leaves it that dies while it installs.
+      new LogMemory(tango.handle.buffers).sequencer.resetStreams(0);
       await tango.log.reconfigure({ sequencer: 'replace' });
       assert.is(streamsOf(tango), streams, 'after a failover');
       assert.is((await tango.map('m')).get('x'), 1);

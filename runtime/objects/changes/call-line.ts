@@ -7,7 +7,7 @@
 
 import type { CallSteps } from '../playback/call-steps.ts';
 import type { ViewsLink } from '../playback/thread-context.ts';
-import { type Completion, pause, Settled, Turns } from '../records/log.ts';
+import { type Completion, Line, pause, Settled, Turns } from '../records/log.ts';
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
@@ -16,15 +16,11 @@ interface Item {
   readonly change?: Change;
   readonly steps?: CallSteps<unknown>;
   readonly caller: Completion<never>;
-  next?: Item;
 }
 
-export class CallLine {
+export class CallLine extends Line<Item> {
   readonly #link: ViewsLink;
   readonly #outbox: Outbox;
-  /** undefined: the line is empty. */
-  first: Item | undefined;
-  #last: Item | undefined;
   /** What the first item waits for. */
   #waitsFor: Settled<unknown> | undefined;
   #isGoingOn = false;
@@ -33,6 +29,7 @@ export class CallLine {
   #leftBecause: unknown;
 
   constructor(link: ViewsLink, outbox: Outbox) {
+    super();
     this.#link = link;
     this.#outbox = outbox;
   }
@@ -44,12 +41,12 @@ export class CallLine {
 
   /** Adds a change that was made after calls that have not ended yet. */
   addChange(change: Change): void {
-    this.#add({ change, caller: change.completion });
+    this.add({ change, caller: change.completion });
   }
 
   /** Runs a call after all those before it: at once if they have ended. */
   call<T>(steps: CallSteps<T>, caller: Completion<T>): void {
-    this.#add({ steps, caller });
+    this.add({ steps, caller });
     this.#goOn();
   }
 
@@ -80,20 +77,9 @@ export class CallLine {
     if (!this.#isGoingOn) this.#failAll();
   }
 
-  #add(item: Item): void {
-    if (this.#last === undefined) this.first = item;
-    else this.#last.next = item;
-    this.#last = item;
-  }
-
-  #remove(item: Item): void {
-    this.first = item.next;
-    if (this.first === undefined) this.#last = undefined;
-  }
-
   #failAll(): void {
     for (let item = this.first; item !== undefined; item = this.first) {
-      this.#remove(item);
+      this.take();
       try {
         // Its `finally` blocks release what it holds.
         item.steps?.return(undefined);
@@ -127,7 +113,7 @@ export class CallLine {
         const waitsFor = this.#outbox.isIdle ? goOn(item) : this.#outbox.whenIdle();
         if (waitsFor !== undefined) return this.#wait(waitsFor);
       }
-      this.#remove(item);
+      this.take();
       if (this.first === undefined) break;
       turns ??= new Turns(this.#link.client.context);
       if (!this.#isSettling && turns.isOver()) {

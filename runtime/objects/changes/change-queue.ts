@@ -1,7 +1,7 @@
 /** Changes that wait to be sent, in order, packed into entries as they come. */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import type { StreamId } from '../records/log.ts';
+import { Line, type StreamId } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_RECORDS_MAX,
@@ -39,44 +39,26 @@ export interface Parcel {
   isLarge: boolean;
   /** The earliest of their terms. */
   term: number;
-  next: Parcel | undefined;
 }
 
-export class ChangeQueue {
-  /** undefined: nothing waits. */
-  first: Parcel | undefined;
-  #last: Parcel | undefined;
+export class ChangeQueue extends Line<Parcel> {
   readonly #entryBytesMax: number;
 
   constructor(entryBytesMax: number) {
+    super();
     this.#entryBytesMax = entryBytesMax;
   }
 
-  add(change: Change): void {
-    const last = this.#last;
-    if (last !== undefined && this.#tryPack(last, change)) return;
-    this.#last = this.alone(change);
-    if (last === undefined) this.first = this.#last;
-    else last.next = this.#last;
-  }
-
-  /** The queue must not be empty. */
-  take(): Parcel {
-    const parcel = this.first!;
-    this.first = parcel.next;
-    parcel.next = undefined;
-    if (this.first === undefined) this.#last = undefined;
-    return parcel;
+  pack(change: Change): void {
+    const { last } = this;
+    if (last === undefined || !this.#tryPack(last, change)) this.add(this.alone(change));
   }
 
   /** Puts changes in front of all others. */
   putBack(changes: readonly Change[]): void {
-    const [first, last] = [this.first, this.#last];
-    this.first = this.#last = undefined;
-    for (const change of changes) this.add(change);
-    if (changes.length === 0) this.first = first;
-    else this.#last!.next = first;
-    this.#last = last ?? this.#last;
+    const front = new ChangeQueue(this.#entryBytesMax);
+    for (const change of changes) front.pack(change);
+    for (const parcel of front.takeAll().reverse()) this.addFirst(parcel);
   }
 
   alone(change: Change): Parcel {
@@ -84,7 +66,7 @@ export class ChangeQueue {
     const isLarge = change.bytes + BATCH_HEADER_BYTES > this.#entryBytesMax;
     const bytes = change.bytes + (isLarge ? 0 : BATCH_HEADER_BYTES);
     const streams = streamsOf(record);
-    return { changes: [change], streams, asksOutcome, bytes, isLarge, term, next: undefined };
+    return { changes: [change], streams, asksOutcome, bytes, isLarge, term };
   }
 
   #tryPack(parcel: Parcel, change: Change): boolean {

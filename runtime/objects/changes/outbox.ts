@@ -151,7 +151,7 @@ export class Outbox {
 
   /** send() sends it. */
   take(change: Change): void {
-    this.#waiting.add(change);
+    this.#waiting.pack(change);
   }
 
   /** Makes a change that take() accepts. Throws ERR_ENTRY_TOO_LARGE. */
@@ -201,7 +201,7 @@ export class Outbox {
     const { playback, session, straight } = this.#world;
     const { isLarge, term } = this.#waiting.first!;
     if (isLarge || term < session.losses) return false;
-    const { changes, streams, bytes, asksOutcome } = this.#waiting.take();
+    const { changes, streams, bytes, asksOutcome } = this.#waiting.take()!;
     const { position } = playback;
     const records = changes.map(({ record }) => record);
     const number = this.#number + 1;
@@ -274,7 +274,7 @@ export class Outbox {
   /** The next changes, once there is room for them; undefined: they were refused, or wait again. */
   *#takeAdmitted(): CallSteps<Admitted | undefined> {
     const { compaction } = this.#world;
-    let taken = this.#waiting.take();
+    let taken = this.#waiting.take()!;
     let admission: Admission | undefined;
     if (taken.isLarge || compaction.isTight) {
       const { changes } = taken;

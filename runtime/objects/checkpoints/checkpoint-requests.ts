@@ -53,7 +53,9 @@ export class CheckpointRequests {
     const { counters, memory } = this.#client;
     const isAsked = memory.views.asked() > this.#settled && this.#waiting === 0;
     const isLong = counters.appends - this.#then.appends >= APPENDS_ON_DISK_MAX;
-    return isAsked || this.#isResting || (isLong && memory.sequencer.isKept && this.#isWorth());
+    return (
+      isAsked || this.#isResting || (isLong && memory.sizes.isKept === true && this.#isWorth())
+    );
   }
 
   /** Up to where a checkpoint is due; undefined: up to where this thread has played. Due once. */

@@ -17,7 +17,7 @@
  * that names them takes effect. If their writer dies before, they stay without effect.
  */
 
-import { TWO_TO_32 } from '../../../shared-memory/words.ts';
+import { joinWords } from '../../../shared-memory/words.ts';
 import { decodeFlat } from '../values/flat-value.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 import type { Position, StreamId } from './log.ts';
@@ -55,13 +55,13 @@ export interface Update {
   readonly object: ObjectId;
   /** The keys that it changes; none: the whole object. */
   readonly keys: readonly ObjectKey[];
-  /** The encoded operation: [start, end) of `bytes`, which never change. NO_BYTES: it was read in place. */
+  /** The encoded operation: [start, end) of `bytes`, which never change. NO_BYTES: only lengths count. */
   readonly bytes: Uint8Array;
   /** [head, end) is all of the update, as a commit has it. */
   readonly head: number;
   readonly start: number;
   readonly end: number;
-  /** The operation itself, if it was made here and cannot be changed (value-codec.ts), or read in place. */
+  /** The operation itself, if it is flat and was made here or read in place. An application gets copies. */
   readonly operation: unknown;
   /** For a record that was joined from parts: the position of the first one. */
   readonly from?: Position;
@@ -206,7 +206,7 @@ export function readBatch(from: RecordReader): RecordBatch {
   if (from.at > from.end) throw from.corrupt('length');
   if (fields.getUint8(start) !== RECORD_VERSION) throw from.corrupt('version');
   const writer = fields.getUint32(start + 1, true);
-  const number = fields.getUint32(start + 5, true) + fields.getUint32(start + 9, true) * TWO_TO_32;
+  const number = joinWords(fields.getUint32(start + 5, true), fields.getUint32(start + 9, true));
   const count = fields.getUint16(start + 13, true);
   const records: BatchRecord[] = count === 1 ? [readRecord(from)] : [];
   for (let i = records.length; i < count; i++) records.push(readRecord(from));
