@@ -13,16 +13,10 @@ export interface Pairs extends AsyncDisposable {
 }
 
 const MAP = 'keys';
-/** Where threads compete: a transaction that gives up would be cheap. */
-export const TRY_ON = { retries: 1_000_000 };
 
 /** Opens them for the calling thread. */
-export async function openPairs(
-  place: TangoPlace | FilePlace,
-  options?: typeof TRY_ON,
-): Promise<Pairs> {
-  if (place.store === 'tangolog')
-    return pairsIn(await attach(place.handle, { link: place.link }), options);
+export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
+  if (place.store === 'tangolog') return pairsIn(await attach(place.handle, { link: place.link }));
   const { blocking, transact, ...store } = openFile(place);
   return {
     get: (key) => blocking.get(key) as number | undefined,
@@ -33,13 +27,13 @@ export async function openPairs(
   };
 }
 
-export async function pairsIn(tango: Tango, options?: typeof TRY_ON): Promise<Pairs> {
+export async function pairsIn(tango: Tango): Promise<Pairs> {
   const map = await tango.map<number, number>(MAP);
   return {
     get: (key) => map.get(key),
     set: (key, value) => map.setSync(key, value),
     setSoon: (key, value) => map.set(key, value),
-    transact: (body) => tango.transactSync(body, options),
+    transact: (body) => tango.transactSync(body),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 }

@@ -3,9 +3,12 @@ import { attach, type TangoMap } from '../../../index.ts';
 import type { Distribution } from '../../harness/random.ts';
 import { keysOf, randomOf } from '../../harness/random.ts';
 import type { FilePlace } from '../../stores/file-access.ts';
-import { openPairs, TRY_ON } from '../../stores/pairs.ts';
+import { openPairs } from '../../stores/pairs.ts';
 import type { TangoPlace } from '../../stores/tango-access.ts';
 import type { LoadClient } from '../load.ts';
+
+/** A transaction that gives up would be cheap. */
+const TRY_ON = { retries: 1_000_000 };
 
 export type TransactionPlace = TangoPlace | FilePlace;
 
@@ -92,7 +95,7 @@ async function openStore(task: TransactionTask): Promise<Store> {
   const { client, own, sharePercent, keys } = task;
   const first = own === 'keys' ? client * keys : 0;
   if (task.store !== 'tangolog') {
-    const pairs = await openPairs(task, TRY_ON);
+    const pairs = await openPairs(task);
     if (own === 'keys' || client === 0) {
       pairs.transact(() => {
         for (let key = first; key < first + keys; key++) pairs.set(key, 0);
