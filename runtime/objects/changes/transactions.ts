@@ -274,8 +274,9 @@ export class Transactions {
     // Asked here as well: a generator that has nothing to do costs as much as the rest of the call.
     const isBehind = !client.isTail(playback.position);
     if (isBehind && (!checked.stale || isLost)) {
-      const { behind } = precedence;
-      if (!playback.tryPlayTo(client.tail())) precedence.hasPlayed(behind);
+      const { behind, hasBacklog } = precedence;
+      if (hasBacklog) yield* caughtUp(client, playback);
+      if (hasBacklog || !playback.tryPlayTo(client.tail())) precedence.hasPlayed(behind);
       yield* caughtUp(client, playback);
     }
     // A view that a trim has overtaken has to start from a checkpoint first.

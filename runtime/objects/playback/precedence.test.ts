@@ -157,4 +157,24 @@ precedence(
   },
 );
 
+precedence('a thread with a long backlog slows the others down, and does not stop them', () => {
+  const { loser, looks, append } = two();
+  append(20_000);
+  for (const ask of [() => loser.hasPlayed(20_000), () => loser.hasLost(1, ANY_STREAM)]) {
+    ask();
+    const waited = looks();
+    assert.ok(waited > 1 && waited < 100, `looks: ${waited}`);
+    loser.end();
+  }
+});
+
+precedence('a transaction that keeps losing goes first once its thread has caught up', () => {
+  const { loser, looks, append } = two();
+  append(20_000);
+  loser.hasLost(2, 7);
+  assert.ok(looks() < 100, 'not during the backlog');
+  loser.hasPlayed(20_000);
+  assert.ok(looks() > 100, 'afterwards the others wait for it');
+});
+
 precedence.run();

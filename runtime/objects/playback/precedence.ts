@@ -4,8 +4,9 @@
  * appends. Its thread goes on alone for a moment afterwards, since to hand over takes as long as many
  * changes. If it still loses, it goes before all threads, so that a large one succeeds among small ones.
  *
- * A thread that catches up for the first time goes first as well: its code is not compiled yet, and would
- * play changes more slowly than others make them. All of this is advice, and every wait is short.
+ * Other threads never stop while a thread plays a long backlog, which may take hundreds of milliseconds. If
+ * it cannot keep up, for example because its code is not compiled yet, they only slow down: each of their
+ * changes waits briefly. All of this is advice, and every wait is short.
  *
  * The right holds the incarnation of the thread that goes first, negated once it has succeeded: from then on
  * each thread that waits may end the turn.
@@ -20,6 +21,8 @@ const CONFLICTS_MAX = 2;
 const CONFLICTS_ALONE_MAX = 4;
 /** A thread that has so many positions to play would lose again. */
 const FAR_BEHIND = 64;
+/** From this many positions on, catching up takes too long to stop other threads for it. */
+const BACKLOG = 1024;
 /** For so long after a conflict, a thread goes first as soon as it falls far behind. */
 const CONTESTED_MS = 200;
 /** How long others wait for a transaction that goes first: with one object, and before all threads. */
@@ -41,6 +44,8 @@ export class Precedence {
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasAsked = false;
   #contestedMs = 0;
+  /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
+  #postponed: StreamId | undefined;
   /** Changes that have waited for a thread that catches up, one after the other. */
   #inVain = 0;
   /** Those that this thread has changed last. */
@@ -56,18 +61,27 @@ export class Precedence {
     return this.#client.tail() - this.#playback.position;
   }
 
+  get hasBacklog(): boolean {
+    return this.behind >= BACKLOG;
+  }
+
   /** A transaction of this thread has lost for the nth time, because of a change in `stream`. */
   hasLost(conflicts: number, stream: StreamId): void {
     this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
-    this.#ask(conflicts < CONFLICTS_ALONE_MAX ? stream : ANY_STREAM);
+    const wanted = conflicts < CONFLICTS_ALONE_MAX ? stream : ANY_STREAM;
+    if (!this.hasBacklog) return this.#ask(wanted);
+    this.#postponed = conflicts < CONFLICTS_MAX ? undefined : wanted;
+    this.askToCatchUp();
   }
 
   /** This thread has played for a while. `before`: how far behind it was. Others may be faster than it. */
   hasPlayed(before = Number.POSITIVE_INFINITY): void {
+    if (this.#postponed !== undefined) return this.#ask(this.#postponed);
     const isContested = this.#client.context.now() < this.#contestedMs;
     if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
-    this.#ask(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
+    if (this.hasBacklog) this.askToCatchUp();
+    else this.#ask(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
   }
 
   /** The transaction has succeeded, and its thread goes on for a moment. */
@@ -85,6 +99,7 @@ export class Precedence {
   end(): void {
     const { incarnation, memory } = this.#client;
     if (this.#hasAsked) memory.views.give(Right.PRECEDENCE, incarnation);
+    this.#postponed = undefined;
     this.#hasAsked = false;
   }
 
@@ -141,6 +156,7 @@ export class Precedence {
   #ask(stream: number): void {
     const { incarnation, memory } = this.#client;
     this.#hasAsked = true;
+    if (stream !== CATCHING_UP) this.#postponed = undefined;
     // A thread that only goes on is passed.
     memory.views.goFirst(incarnation, stream, (one) => one > 0 && this.#lives(one));
   }
