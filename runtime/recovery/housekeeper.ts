@@ -28,6 +28,7 @@ import { HoleFiller } from './hole-filler.ts';
 import { Monitor } from './monitor.ts';
 import { repair } from './repair.ts';
 import { restore } from './restore.ts';
+import { warmUpScan } from './sequencer-build.ts';
 import { checkpointStreams } from './stream-checkpointer.ts';
 import type { StalledMessage } from './supervision.ts';
 
@@ -65,6 +66,7 @@ export class Housekeeper implements Actor {
   readonly role = 'housekeeper';
   readonly #client: LogClient;
   readonly #chores: readonly Chore[];
+  #isScanWarm = false;
 
   constructor(client: LogClient, monitor: Monitor) {
     this.#client = client;
@@ -74,7 +76,7 @@ export class Housekeeper implements Actor {
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
-      { everyMs: CHECKPOINT_MS, round: () => checkpointStreams(client) },
+      { everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() },
       { everyMs: WARM_MS, round: () => warmer.round() },
     ];
   }
@@ -102,6 +104,14 @@ export class Housekeeper implements Actor {
 
   counts(): Counts {
     return { ...this.#client.counters };
+  }
+
+  /** A log that has needed a checkpoint is busy enough to prepare for a failover. */
+  *#checkpoint(): Procedure<void> {
+    yield* checkpointStreams(this.#client);
+    if (this.#isScanWarm || this.#client.memory.sequencer.checkpointPosition() === 0) return;
+    this.#isScanWarm = true;
+    warmUpScan(this.#client);
   }
 
   #run(chore: Chore): void {

@@ -106,6 +106,18 @@ function* scanStreams(client: LogAccess, tail: Position): Procedure<StreamState>
   return scan.state();
 }
 
+/**
+ * Scans the newest entries and discards the result, so that V8 compiles the scan before a failover needs it.
+ * No thread can append during that scan, and it takes several times as long in cold code.
+ */
+export function warmUpScan(client: LogAccess): void {
+  const scan = new Scan(client);
+  const tail = client.tail();
+  const end = Math.max(scan.end, tail - POSITIONS_PER_TURN);
+  for (let position = tail - 1; position >= end; position--) scan.look(position);
+  scan.state();
+}
+
 class Scan {
   readonly #client: LogAccess;
   readonly #k: number;

@@ -5,7 +5,7 @@ import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
 /** Positions between two checkpoints, and per stream known: their cost stays a few percent. */
-const EVERY_POSITIONS = 16_384;
+const EVERY_POSITIONS = 4096;
 const POSITIONS_PER_STREAM = 4;
 /** Records taken under the sequencer's lock at once: some microseconds. */
 const RECORDS_PER_LOCK = 64;

@@ -31,7 +31,8 @@ const PING_MS = 500;
 const LOOK_MS = 2;
 /** The monitor has had its chance by then; it may be the one that died. */
 const OWN_REPAIR_MS = 20;
-/** The successor of a dead sequencer serves after about five. */
+/** The longest wait for the successor of a dead sequencer, and the time that clients then get to resume. */
+const BUILD_MS_MAX = 200;
 const REPAIR_MS = 20;
 
 export class Supervision {
@@ -78,13 +79,23 @@ export class Supervision {
         await this.#link?.run(repair(this.#link.client)).catch(() => {});
       await unheldDelay(LOOK_MS, ended);
     }
-    if (hasThreads(this.#memory)) await unheldDelay(REPAIR_MS, ended);
+    if (!hasThreads(this.#memory)) return;
+    for (let waitedMs = 0; waitedMs < BUILD_MS_MAX && this.#isBuilding; waitedMs += LOOK_MS) {
+      await unheldDelay(LOOK_MS, ended);
+    }
+    await unheldDelay(REPAIR_MS, ended);
   }
 
   onMessage({ stalled, incarnation }: StalledMessage): void {
     // The stalled one may have been replaced meanwhile.
     if (this.#memory.threads.incarnation(stalled) !== incarnation) return;
     void this.#system?.kill(stalled);
+  }
+
+  /** Whether a new sequencer is still scanning the log. */
+  get #isBuilding(): boolean {
+    const { sequencer } = this.#memory;
+    return sequencer.builtEpoch() < sequencer.requiredBuild();
   }
 
   #isHome(thread: ThreadIndex): boolean {
