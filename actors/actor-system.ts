@@ -3,7 +3,7 @@
  * is an ordinary event: the thread table is told AFTER the exit was awaited, when the thread can write
  * nothing any more.
  */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
@@ -19,10 +19,11 @@ import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './ac
 import { type Controlled, connectControl } from './control.ts';
 import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts';
 import { CAN_END_THREADS, refuseDeno } from './other-runtimes.ts';
-import { bundledError, isMissingModule, startThread, unsupported } from './start-thread.ts';
+import { journalThread } from './placement.ts';
+import { bundledError, isMissingModule, startThread } from './start-thread.ts';
 import { TangoError } from './tango-error.ts';
 
-/** An orderly stop that takes longer is ended by terminate(). */
+/** An orderly stop that takes longer is ended by terminate(). The journal has no such limit. */
 const STOP_MS_MAX = 2000;
 
 /** A thread that dies before it is ready is started anew after this long, doubled each time. */
@@ -81,7 +82,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   ): Promise<ActorSystem<Data>> {
     const system = new ActorSystem(options);
     if (!existsSync(options.entry)) throw bundledError();
-    checkWorkingDirectory();
     const { actorThreads } = options.memory.sizes;
     for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
     // A process with permissions may lack the one for threads, and open() has to say so.
@@ -174,9 +174,11 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     return this.#closing.signal.aborted;
   }
 
-  async #stop({ control, worker, exited }: ActorThread): Promise<void> {
+  async #stop({ thread, control, worker, exited }: ActorThread): Promise<void> {
     worker.ref();
-    const late = setTimeout(() => CAN_END_THREADS && worker.terminate(), STOP_MS_MAX);
+    // The journal writes the end of the log while it stops, and the disk may be slow.
+    const mayTerminate = CAN_END_THREADS && thread !== journalThread(this.#options.memory.sizes);
+    const late = setTimeout(() => mayTerminate && worker.terminate(), STOP_MS_MAX);
     // A thread that has already exited need not be asked.
     await control.stop().catch(() => {});
     await exited;
@@ -258,18 +260,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       // Its exit is noticed like any other, also of one that lives and cannot serve.
       () => void worker.terminate(),
     );
-  }
-}
-
-/** A thread would end before its first line. */
-function checkWorkingDirectory(): void {
-  try {
-    // What cwd() returns may be remembered.
-    statSync(process.cwd());
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') return;
-    const what = 'has lost its working directory, without which Node starts no threads';
-    throw unsupported(what, cause);
   }
 }
 

@@ -5,7 +5,7 @@
  * ends the process: the next one that listens does.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { lstatSync, readdirSync, unlinkSync } from 'node:fs';
+import { lstatSync, readdirSync, readSync, statSync, unlinkSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -103,6 +103,24 @@ export function isCrowded(error: unknown, path: string): boolean {
 
 function isSocketFile(path: string): boolean {
   return path[0] === '/' && lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true;
+}
+
+/**
+ * Whether the thread that listens at `path` has closed this connection. Does not need the event loop, and
+ * does not block. The peer must have nothing left to send.
+ */
+export function hasPeerClosed(socket: Socket, path: string): boolean {
+  const { fd = -1 } = (socket as { _handle?: { fd?: number } })._handle ?? {};
+  try {
+    if (fd >= 0) return readSync(fd, new Uint8Array(1)) === 0;
+    // Windows exposes no descriptor, but removes a named pipe together with its listener.
+    if (process.platform === 'win32') statSync(path);
+    return false;
+  } catch (error) {
+    // An open connection without data fails with EAGAIN.
+    const { code } = error as NodeJS.ErrnoException;
+    return code === 'ECONNRESET' || code === 'ENOENT';
+  }
 }
 
 /** Calls `onLine` once, with the first line; a peer that sends too much of it is cut off. */

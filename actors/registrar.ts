@@ -18,6 +18,7 @@ import { hasNumbers } from '../shared-memory/process-table.ts';
 import { setTimeout } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import {
+  hasPeerClosed,
   isCrowded,
   listen,
   newAddress,
@@ -127,9 +128,18 @@ export class Registrar {
 export class Attachment {
   readonly registration: Registration;
   readonly #socket: Socket;
+  readonly #path: string;
+  readonly #onClosed: () => void;
 
-  private constructor(socket: Socket, registration: Registration) {
+  private constructor(
+    socket: Socket,
+    path: string,
+    registration: Registration,
+    onClosed: () => void,
+  ) {
     this.#socket = socket;
+    this.#path = path;
+    this.#onClosed = onClosed;
     this.registration = registration;
   }
 
@@ -163,7 +173,14 @@ export class Attachment {
     socket.resume();
     // The registration alone keeps no thread alive.
     socket.unref();
-    return new Attachment(socket, answer);
+    return new Attachment(socket, address.path, answer, onClosed);
+  }
+
+  /** Calls `onClosed` now if the owner has gone. For a thread whose event loop is blocked. */
+  poll(): void {
+    if (!hasPeerClosed(this.#socket, this.#path)) return;
+    this.#socket.removeAllListeners('close').destroy();
+    this.#onClosed();
   }
 
   /** Gives the index back; settles once the socket is closed. */

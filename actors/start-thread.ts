@@ -3,6 +3,7 @@
  * the command line or in NODE_OPTIONS: an application's server would listen at the same port once more.
  */
 
+import { statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,7 +24,7 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
   const { NODE_OPTIONS = '', ...env } = process.env;
   execArgv ??= withoutForeign([...wordsOf(NODE_OPTIONS), ...process.execArgv]);
   try {
-    return new Worker(entry, { ...options, env, execArgv });
+    return new Worker(entry, { ...options, env, execArgv: [...execArgv, ...cwdFallback()] });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ERR_ACCESS_DENIED') throw unsupported('may start no threads', error);
@@ -36,8 +37,19 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
   }
 }
 
+/** The option that lets a thread start after the working directory was deleted; none while it exists. */
+function cwdFallback(): string[] {
+  try {
+    // cwd() may return a cached path.
+    statSync(process.cwd());
+    return [];
+  } catch {
+    return [`--require=${fileURLToPath(commonJsEntry('actors/cwd-fallback'))}`];
+  }
+}
+
 /** This process cannot have a log; `what` it lacks. */
-export function unsupported(what: string, cause: unknown): TangoError {
+function unsupported(what: string, cause: unknown): TangoError {
   const text = `a log needs threads of its own, and this process ${what}`;
   return new TangoError('ERR_UNSUPPORTED', `${text}: ${(cause as Error).message}`, { cause });
 }
@@ -69,6 +81,11 @@ const HERE: string | undefined = import.meta.url;
 export function threadEntry(name: string): URL {
   if (HERE === undefined) throw bundledError();
   return new URL(`../${name}${extname(fileURLToPath(HERE))}`, HERE);
+}
+
+/** As threadEntry, for a CommonJS file: `.cts` in source, `.cjs` in dist. */
+export function commonJsEntry(name: string): string {
+  return threadEntry(name).href.replace(/\.(\w+)$/, '.c$1');
 }
 
 /**

@@ -8,14 +8,12 @@ import { refuseBun } from '../actors/other-runtimes.ts';
 import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
-import { JOURNAL_ENDED } from '../actors/sequencer.ts';
 import { threadEntry } from '../actors/start-thread.ts';
 import { TangoError } from '../actors/tango-error.ts';
 import { monitorPlace, Watched } from '../actors/watch.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { Figure } from '../shared-memory/journal-figures.ts';
-import { setTimeout } from '../shared-memory/real-time.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { StorePlace } from './journal/caller-step.ts';
@@ -23,8 +21,8 @@ import type { FileIdentity } from './journal/disk-folder.ts';
 import type { Recovered } from './journal/kept-store.ts';
 import { abortedError, checkKeys } from './log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from './log/client-options.ts';
+import { checkDurableEnd, untilPenIsBack } from './log/closing.ts';
 import { Deadline } from './log/deadline.ts';
-import { endLostError } from './log/disk-error.ts';
 import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
@@ -189,7 +187,7 @@ export async function openWith<T extends Tango>(
         await registrar.close();
         await system.close();
         await store?.close?.();
-        endDisk(memory);
+        checkDurableEnd(link.client);
       },
     });
     if (recovered !== undefined) await tango.settleIn();
@@ -221,22 +219,6 @@ async function linked(
   const watched = new Watched(monitorPlace(memory, watch), thread, incarnation);
   leavings.push(() => watched.leave());
   return { link, watched };
-}
-
-/** AFTER the log was marked as closed, and BEFORE attached threads count as gone: one may be writing. */
-async function untilPenIsBack({ journalPen, threads }: LogMemory): Promise<void> {
-  const holder = journalPen.holder();
-  while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-}
-
-/** The log is closed. Throws if changes are lost that no call has waited for. */
-function endDisk({ sequencer, journalFigures }: LogMemory): void {
-  // The journal may have died before it could say so: threads that block learn it in no other way.
-  sequencer.refuse(JOURNAL_ENDED);
-  const reason = journalFigures[Figure.LACKS_END];
-  if (reason !== 0 && journalFigures[Figure.TOLD_EARLY] !== 0) throw endLostError(reason);
 }
 
 /** The log's first projection, and where its actors live. */
@@ -280,6 +262,7 @@ export async function attachAs<T extends Tango>(
     const own = { memory, kind, flight, thread, incarnation, times, waitsForDisk };
     const { link, watched } = await linked(own, handle.watch, handle.store, leavings);
     leave = () => watched.leave();
+    link.pollOwner = () => attachment.poll();
     // BEFORE any thread may have to wait for this one: its death in flight must be noticed.
     await link.holding(watched.introduced);
     tango = new Type({ handle, memory, link, watched, closeShared: () => attachment.leave() });

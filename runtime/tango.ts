@@ -7,8 +7,10 @@ import { apart } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { asSignal, checkFunction, checkInteger, checkKeys } from './log/arguments.ts';
+import { flushBeforeLeaving } from './log/closing.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
-import { untilKept, untilRefused, untilTrimsKept } from './log/kept.ts';
+import { untilKept } from './log/kept.ts';
+import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
 import type { Procedure } from './log/procedure.ts';
 import { takeTurns } from './log/turns.ts';
@@ -28,6 +30,7 @@ import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
 import { notOwner, type ServedBy, serving } from './served-by.ts';
+import { settleIn } from './settle-in.ts';
 import { SharedLog } from './shared-log.ts';
 import {
   attachedTo,
@@ -98,26 +101,9 @@ export class Tango implements AsyncDisposable {
     addClient(this.#waiting);
   }
 
-  /**
-   * @internal BEFORE a log that was on disk is used. Each crash costs positions, and a process that is killed
-   * again and again may never come to make room. On a full disk that goes on later.
-   */
-  async settleIn(): Promise<void> {
-    const { compaction } = this.#views;
-    if (!compaction.lacksPositions) return;
-    const { link } = this.#parts;
-    let hasEnded = false;
-    function* makeRoom(): Procedure<void> {
-      try {
-        yield* compaction.run();
-        yield* untilTrimsKept(link.client);
-      } finally {
-        hasEnded = true;
-      }
-    }
-    // What fails here is tried again when the log is fuller, and then the error is told.
-    link.run(makeRoom()).catch(() => {});
-    await link.run(untilRefused(link.client, () => hasEnded));
+  /** @internal See settle-in.ts. */
+  settleIn(): Promise<void> {
+    return settleIn(this.#parts.link, this.#views.compaction);
   }
 
   /**
@@ -247,7 +233,7 @@ export class Tango implements AsyncDisposable {
     const { client } = this.#parts.link;
     return this.#inSteps(async () => {
       await this.settled();
-      await this.#step(untilKept(client, client.tail()));
+      await this.#step(untilKept(client, client.tail(), false));
     });
   }
 
@@ -255,7 +241,8 @@ export class Tango implements AsyncDisposable {
    * Writes a copy of the log, as it is now, into another directory, which opens as a store; resolves to the
    * position that it reaches, exclusive. A log in memory alone can be copied as well. Until the copy is
    * complete there is no store. All threads go on meanwhile. Rejects with ERR_INVALID_ARGUMENT (the directory
-   * cannot be used, or has a store), ERR_LOCKED, ERR_DISK_FULL, ERR_DISK_FAILED, ERR_CLOSED.
+   * cannot be used, or has a store), ERR_TRIMMED (`log.trim` or `log.trimPrefix` kept removing entries before
+   * they were copied), ERR_LOCKED, ERR_DISK_FULL, ERR_DISK_FAILED, ERR_CLOSED.
    */
   async backup(directory: string): Promise<number> {
     const to = checkDirectory(directory);
@@ -399,8 +386,9 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Refuses new operations (ERR_CLOSED), waits for those under way, and releases everything. When the owner
-   * closes, the log ends for every thread. May be called twice. Does not block. Rejects with ERR_DISK_FULL,
-   * ERR_DISK_FAILED if changes are lost that did not wait for the disk (`durability: 'later'`).
+   * closes, the log ends for every thread. Waits until changes made with `durability: 'later'` are on disk,
+   * however slow the disk is, and rejects with ERR_DISK_FULL or ERR_DISK_FAILED if they cannot be written.
+   * May be called twice. Does not block.
    */
   close(): Promise<void> {
     if (this.#closed === undefined) {
@@ -430,10 +418,14 @@ export class Tango implements AsyncDisposable {
     this.#follower.end();
     this.#views.close();
     if (system !== undefined) memory.threads.markClosed();
-    const isDone = () => !this.#views.line.isPending && this.#stepping === 0;
+    // The owner also waits for the replacement of a dead journal, which has to write the end of the log.
+    const hasJournal = () => system === undefined || !isJournalMissing(memory);
+    const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && hasJournal();
     if (!this.#hasEnded) await link.drained(DRAIN_MS_MAX, isDone);
+    const lost = system === undefined ? await flushBeforeLeaving(link) : undefined;
     this.#leave();
     await closeShared();
+    if (lost !== undefined) throw lost;
   }
 
   #leave(): void {

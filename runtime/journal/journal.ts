@@ -10,7 +10,9 @@ import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../act
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import { fillPosition } from '../log/chain.ts';
 import type { LogClient } from '../log/log-client.ts';
+import { Settled } from '../log/settled.ts';
 import type { PlaceCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
@@ -108,8 +110,8 @@ export class Journal implements Actor {
   }
 
   /**
-   * The log is closed, and no caller writes the file any more: nothing is appended, and unfinished positions
-   * become junk.
+   * Writes the rest of a closed log, however long the disk takes. No caller writes the file any more. Further
+   * appends are refused, and unfinished ones are completed or become junk.
    */
   finish(): void {
     // FIRST: threads that are still at it are granted nothing more.
@@ -132,11 +134,23 @@ export class Journal implements Actor {
     // A caller has the pen only until it has seen that the log is closed.
     while (steps === undefined) steps = this.#tryTake(() => false);
     const { batches, writer } = steps;
-    while (this.#writeNext(steps, false)) steps.tell();
+    do {
+      while (this.#writeNext(steps, false)) steps.tell();
+    } while (writer.mark < this.#client.tail() && this.#tryFill(writer.mark));
     // A thread that is still about to write one of these must not be told that the disk has it.
     while (writer.mark < this.#client.tail()) this.#writeNext(steps, true);
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
+  }
+
+  /**
+   * Decides a hole in memory BEFORE the file records it. Otherwise its writer could still succeed with an
+   * entry that is junk on disk. Returns false if that would mean waiting, as in a reconfiguration.
+   */
+  #tryFill(position: number): boolean {
+    const filled = new Settled<unknown>();
+    this.#client.run(fillPosition(this.#client, position), filled);
+    return filled.isSettled() && filled.error === undefined;
   }
 
   /** Whether no thread is still within a grant that began before the refusal; one may have died there. */

@@ -13,10 +13,12 @@ export function journalAwayError(state: string): TangoError {
   return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}`);
 }
 
-/** `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED. */
+/** The error of close(). `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED; 0 if the journal has died. */
 export function endLostError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
-  return new TangoError(code, 'the log is closed, and the disk does not have its last changes');
+  const why = reason === 0 ? ': the thread that writes them has ended' : '';
+  const text = `the log is closed, and the disk does not have its last changes${why}`;
+  return new TangoError(code, text);
 }
 
 /** `reason`: what the sequencer refuses with, see there. */

@@ -7,7 +7,7 @@ import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequenc
 import type { TangoError } from '../../actors/tango-error.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { diskError, isRefusedByDisk } from './disk-error.ts';
+import { diskError, isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import { Line } from './line.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
@@ -23,19 +23,45 @@ const OWN_SYNC_MS_MAX = 1;
 const LONE_MAX = 16;
 const MAY_BE_LOST = 'what was changed last may be lost';
 
-/** Ends once the disk has every position below `position`, however long it takes. Throws ERR_DISK_FAILED. */
-export function* untilKept(client: LogAccess, position: Position): Procedure<void> {
+/**
+ * Ends once the disk has every position below `position`, however long it takes. Throws ERR_DISK_FAILED.
+ * `mayBlock`: a blocking call may depend on this wait, see checkJournal().
+ */
+export function* untilKept(
+  client: LogAccess,
+  position: Position,
+  mayBlock = true,
+): Procedure<void> {
   const { sequencer } = client.memory;
   if (!sequencer.isKept) return;
   while (sequencer.durableMark() < position) {
+    if (mayBlock) checkJournal(client);
     yield* ask(client, MessageType.JOURNAL_SYNC, position);
   }
+}
+
+/** Ends once the disk has every position below `position`, or refuses writes: it is full, or has failed. */
+export function* untilKeptOrRefused(client: LogAccess, position: Position): Procedure<void> {
+  const { sequencer } = client.memory;
+  while (sequencer.isKept && sequencer.durableMark() < position && sequencer.refused() === 0) {
+    checkJournal(client);
+    const { outcome } = yield* send(client, MessageType.JOURNAL_SYNC, position);
+    if (outcome === ACTOR_EXITED) yield* pause(SUCCESSOR_MS);
+  }
+}
+
+/**
+ * Throws ERR_ACTOR_EXITED if the journal's thread has died and the owner is blocked. Only the owner's event
+ * loop can start another thread, so the owner would wait for itself.
+ */
+function checkJournal(client: LogAccess): void {
+  if (client.membership.keepsJournalAway?.()) throw journalAwayError(MAY_BE_LOST);
 }
 
 /** Ends once the disk knows up to where the log is trimmed. */
 export function* untilTrimsKept(client: LogAccess): Procedure<void> {
   if (!client.memory.sequencer.isKept) return;
-  while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0)));
+  while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
 /** Ends once `isDone()`, or the disk takes nothing more. */
@@ -47,7 +73,7 @@ export function* untilRefused(client: LogAccess, isDone: () => boolean): Procedu
 export function* keepTrim(client: LogAccess, position: Position): Procedure<void> {
   if (!client.memory.sequencer.isKept) return;
   yield* untilKept(client, position + 1);
-  while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position)));
+  while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position))) checkJournal(client);
 }
 
 /** Wakes the journal, which looks only now and then. Ends once it has written, or after a while. */
@@ -199,7 +225,10 @@ export class KeptResults {
     this.#client.run(this.#serve(), {
       done: () => {},
       // The thread leaves the log.
-      failed: (error) => this.#end(Number.POSITIVE_INFINITY, error as TangoError),
+      failed: (error) => {
+        this.#isRunning = false;
+        this.#end(Number.POSITIVE_INFINITY, error as TangoError);
+      },
     });
     this.#thread.kick();
   }
@@ -210,7 +239,7 @@ export class KeptResults {
       while (this.#waiting.first !== undefined) {
         const { position } = this.#waiting.first;
         try {
-          yield* untilKept(this.#client, position);
+          yield* untilKept(this.#client, position, false);
           this.#end(this.#client.memory.sequencer.durableMark(), undefined);
         } catch (error) {
           this.#end(position, error as TangoError);

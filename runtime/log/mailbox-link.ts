@@ -2,7 +2,8 @@
 
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
-import { directoryOf, journalThread } from '../../actors/placement.ts';
+import { directoryOf } from '../../actors/placement.ts';
+import { TangoError } from '../../actors/tango-error.ts';
 import { ThreadCounters } from '../../actors/thread-counters.ts';
 import { type Duty, Idle } from '../../shared-memory/idle.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
@@ -17,13 +18,12 @@ import {
   type Timer,
 } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LinkKind } from './client-options.ts';
 import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
 import { KeptResults, type OwnStep } from './kept.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
-import { membershipOf } from './membership.ts';
+import { isJournalMissing, membershipOf } from './membership.ts';
 import type { Procedure } from './procedure.ts';
 import { Settled } from './settled.ts';
 import { inNextTurn, isTurnOver } from './turns.ts';
@@ -32,6 +32,11 @@ const WORK_MS = 2;
 const FOR_EVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
 const REST_AFTER_MS = 100;
+/**
+ * How often a blocked thread checks that the owner is still there, and turns between two reads of the clock.
+ */
+const OWNER_POLL_MS = 100;
+const TURNS_PER_CLOCK = 32;
 /** Blocking calls between two publications of the counters: a millisecond or more. */
 const CALLS_PER_PUBLISH = 1024;
 
@@ -64,6 +69,10 @@ export class MailboxLink {
   #restTimer: Timer | undefined;
   #turnScheduled = false;
   #calls = 0;
+  #blockedTurns = 0;
+  #nextOwnerPollMs = 0;
+  /** Whether this thread may acknowledge changes before they are durable. */
+  acknowledgesEarly = false;
 
   constructor(options: MailboxLinkOptions) {
     const { memory, kind, flight, thread, gateway } = options;
@@ -110,6 +119,9 @@ export class MailboxLink {
 
   /** Called after each rest: from then on restLater() has to be called again. */
   rested = (): void => {};
+
+  /** Checks whether the owner has ended, and calls leave() if so. A blocked thread gets no event for that. */
+  pollOwner = (): void => {};
 
   /** Keeps the thread alive while `what` is pending. Only BEFORE the first operation. */
   async holding(what: Promise<void>): Promise<void> {
@@ -179,7 +191,7 @@ export class MailboxLink {
     while (this.#turn() && performance.now() < end);
   }
 
-  /** Blocks until `done()`; operations have deadlines of their own. */
+  /** Blocks until `done()`. Throws ERR_CLOSED if the log ends without that. */
   drive(done: () => boolean): void {
     this.client.flight.ground();
     // Even on the direct link: a step may have left a message for a storage unit.
@@ -189,17 +201,31 @@ export class MailboxLink {
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
-      this.#idle.drive(this.#duty, done);
+      this.#idle.drive(this.#duty, () => done() || this.#hasLeft());
     } finally {
       this.client.isBlocked = wasBlocked;
     }
+    if (this.#left && !done()) throw new TangoError('ERR_CLOSED', 'the log is closed');
     this.restLater();
+  }
+
+  /** Called in every turn of a blocked thread. */
+  #hasLeft(): boolean {
+    if (
+      ++this.#blockedTurns % TURNS_PER_CLOCK === 0 &&
+      performance.now() >= this.#nextOwnerPollMs
+    ) {
+      this.#nextOwnerPollMs = performance.now() + OWNER_POLL_MS;
+      this.pollOwner();
+    }
+    return this.#left;
   }
 
   /** As `kept`, for a caller that may have asked for a durability of its own. */
   keptFor(durability: Durability | undefined): KeptResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.kept : this.#disk;
-    if (this.#disk !== undefined) this.client.memory.journalFigures[Figure.TOLD_EARLY] = 1;
+    this.acknowledgesEarly = this.#disk !== undefined;
+    if (this.acknowledgesEarly) this.client.memory.journalFigures[Figure.TOLD_EARLY] = 1;
     return undefined;
   }
 
@@ -230,9 +256,7 @@ export class MailboxLink {
   /** The owner's event loop starts threads, and it waits for one that has ended. */
   readonly #keepsJournalAway = (): boolean => {
     const { isBlocked, memory } = this.client;
-    const { threads, sizes } = memory;
-    if (!isBlocked || !sizes.isKept || this.thread !== sizes.actorThreads) return false;
-    return threads.state(journalThread(sizes)) !== ThreadState.ALIVE;
+    return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);
   };
 
   /** Settles once no operation is under way and `isDone()`, or after `timeoutMs`. */

@@ -1,6 +1,6 @@
 /** Which thread serves what, and which threads live, from the tables in shared memory. */
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { directoryOf, outsideThread } from '../../actors/placement.ts';
+import { directoryOf, journalThread, outsideThread } from '../../actors/placement.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Membership } from './client-options.ts';
 
@@ -21,4 +21,9 @@ export function hasThreads({ sizes, threads }: LogMemory): boolean {
     if (thread !== outsideThread(sizes) && threads.state(thread) === ThreadState.ALIVE) return true;
   }
   return false;
+}
+
+/** Whether the journal's thread has died, and the owner has not replaced it yet. */
+export function isJournalMissing({ sizes, threads }: LogMemory): boolean {
+  return sizes.isKept === true && threads.state(journalThread(sizes)) !== ThreadState.ALIVE;
 }

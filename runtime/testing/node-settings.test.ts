@@ -47,15 +47,33 @@ inLongRun(settings)(
 settings('where Node starts no threads, open() says why', async () => {
   const { allowedNodeEnvironmentFlags: known } = process;
   const flag = known.has('--permission') ? '--permission' : '--experimental-permission';
-  const leave = `const fs = require('node:fs');
-process.chdir(fs.mkdtempSync(require('node:path').join(require('node:os').tmpdir(), 'gone-')));
-fs.rmdirSync(process.cwd());`;
-  const [denied, lost] = await Promise.all([
-    opened(['--no-warnings', flag, '--allow-fs-read=*']),
-    opened([], '', leave),
-  ]);
+  const denied = await opened(['--no-warnings', flag, '--allow-fs-read=*']);
   assert.match(denied, /^TangoError ERR_UNSUPPORTED: .*may start no threads/);
-  assert.match(lost, /^TangoError ERR_UNSUPPORTED: .*lost its working directory/);
+});
+
+const ENTER_DIRECTORY = `const fs = require('node:fs');
+const gone = fs.mkdtempSync(require('node:path').join(require('node:os').tmpdir(), 'gone-'));
+process.chdir(gone);`;
+
+settings('a log opens after the working directory was deleted', async () => {
+  assert.is(await opened([], '', `${ENTER_DIRECTORY} fs.rmdirSync(gone);`), 'works');
+});
+
+settings('its threads start, and start again, if that happens right after open()', async () => {
+  const program = `${ENTER_DIRECTORY}
+import(${JSON.stringify(INDEX_URL)}).then(async ({ open }) => {
+  const tango = await open({ logBytes: 2 ** 26 });
+  fs.rmdirSync(gone);
+  const register = await tango.register('photo');
+  // More than the log holds: only its threads free trimmed memory.
+  for (let i = 0; i < 3000; i++) register.setSync(new Uint8Array(30_000));
+  await tango.kill('housekeeper');
+  while ((await tango.actorStats()).length < 2) await new Promise((go) => setTimeout(go, 10));
+  await tango.close();
+  process.stdout.write('works');
+});`;
+  const run = promisify(execFile)(process.execPath, ['-e', program], { timeout: DEADLINE_MS });
+  assert.is((await run).stdout, 'works');
 });
 
 settings.run();

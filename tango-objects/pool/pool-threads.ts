@@ -2,7 +2,7 @@
 import type { TransferListItem } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
-import { requirePackage, threadEntry } from '../../actors/start-thread.ts';
+import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { abortedError, invalid } from '../../runtime/log/arguments.ts';
@@ -45,8 +45,7 @@ export class PoolThreads {
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
     this.#placedSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({
-      // `.cts` in source, `.cjs` in dist.
-      filename: threadEntry('tango-objects/pool/pool-entry').href.replace(/\.(\w+)$/, '.c$1'),
+      filename: commonJsEntry('tango-objects/pool/pool-entry'),
       minThreads,
       maxThreads,
       idleTimeout: idleTimeoutMs,

@@ -191,6 +191,15 @@ inLongRun(keptLog)(
   },
 );
 
+inLongRun(keptLog)('does not let a blocking trim wait for the journal in vain', async () => {
+  const tango = await openIt({ durability: 'later' });
+  await tango.kill('journal');
+  const position = tango.log.appendSync(bytes('one'));
+  assert.is(await codeOf(() => tango.log.trimSync(position)), 'ERR_ACTOR_EXITED');
+  await tango.log.trim(position);
+  assert.is((await tango.log.read(position)).kind, 'trimmed');
+});
+
 inLongRun(keptLog)('ends for a thread that blocks, though its journal has died', async () => {
   const tango = await openIt();
   const worker = await AttachedWorker.start(tango.handle);

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
+import type { Views } from '../../runtime/objects/views.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { LINKS, openLight } from '../../runtime/testing/in-thread-log.ts';
 import { attach, open, Tango } from '../tango.ts';
@@ -73,4 +74,9 @@ export async function codeOf(call: () => unknown): Promise<string> {
 /** As if no thread had decided anything: the next reader has to find out from the log. */
 export function forgetVerdicts(tango: Tango): void {
   new BigInt64Array(tango.handle.buffers.verdicts).fill(0n);
+}
+
+/** The internals of a thread's objects. */
+export function viewsOf(tango: Tango): Views {
+  return (tango as unknown as { world: Views }).world;
 }

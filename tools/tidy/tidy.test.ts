@@ -41,6 +41,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'actors/registrar.ts',
   // Sockets may be files, which a process that ended abruptly has left.
   'actors/local-socket.ts',
+  'actors/start-thread.ts',
   // A monitor that is not there yet is connected to a moment later.
   'actors/watch.ts',
   // A budget for the whole run of many seeds; no seed sees it.
@@ -61,6 +62,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/system-lock.ts',
   // Puts the real clock, random and storage into the runtime.
   'runtime/open.ts',
+  'runtime/log/closing.ts',
   'runtime/testing/in-thread-log.ts',
   // Keeps a journal in files.
   'runtime/journal/disk-folder.ts',

@@ -18,4 +18,7 @@ export interface ThreadContext {
   readonly sync: () => Promise<Position>;
 }
 
-export type ViewsLink = Omit<MailboxLink, 'holding' | 'called' | 'drained' | 'leave'>;
+export type ViewsLink = Omit<
+  MailboxLink,
+  'holding' | 'called' | 'drained' | 'leave' | 'pollOwner' | 'acknowledgesEarly'
+>;

@@ -3,13 +3,16 @@
  * the disk. A life ends with a loss of power, or with the process, at any moment, also in the middle of a
  * write or sync. Threads die meanwhile, the disk is slow, and it fails.
  */
+
 import { clientActor } from '../../../../actors/actor-ids.ts';
+import { LatestProjection } from '../../../../actors/layout-store.ts';
 import { DISK_FAILED } from '../../../../actors/sequencer.ts';
 import { Random } from '../../../../actors/testing/simulation/random.ts';
 import type { CreateWorld } from '../../../../actors/testing/simulation/simulate-seeds.ts';
 import type { World } from '../../../../actors/testing/simulation/world.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Deadline } from '../../../log/deadline.ts';
+import { isSealed } from '../../../recovery/repair.ts';
 import { buildSequencer } from '../../../recovery/sequencer-build.ts';
 import { HOUSEKEEPER, JOURNAL } from '../../../testing/simulation/routes.ts';
 import { SEQUENCER, SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
@@ -91,6 +94,7 @@ class Seed {
     if (isCalm) this.#endAll(world, clients, kept);
     if (closes) {
       const isClosed = kept.finish();
+      if (isClosed && !fails) checkDurableEnd(log);
       end(isClosed && isCalm);
       if (isClosed) {
         world.mark(isCalm ? 'log closed' : 'log closed while it was used');
@@ -121,6 +125,13 @@ class Seed {
     assert(clients.busy.length === 0, `every operation ends: clients ${clients.busy}`);
     world.mark('all operations ended');
   }
+}
+
+/** During a reconfiguration the journal cannot fill holes, and close() rejects instead. */
+function checkDurableEnd({ memory, tail }: SimulatedLog): void {
+  const map = new LatestProjection(memory.layoutStore).map();
+  if (map.epoch > 1 || isSealed({ map, memory })) return;
+  assert(memory.sequencer.durableMark() >= tail, 'a closed log is durable up to its tail');
 }
 
 function contentsOf(log: SimulatedLog): LogContents {

@@ -1,0 +1,49 @@
+/**
+ * What close() does for a log on disk. Changes with `durability: 'later'` are acknowledged before they are
+ * durable, so close() either waits until the durable mark has reached the tail, or rejects.
+ */
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import type { TangoError } from '../../actors/tango-error.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
+import { setTimeout } from '../../shared-memory/real-time.ts';
+import { endLostError } from './disk-error.ts';
+import { untilKeptOrRefused } from './kept.ts';
+import type { LogAccess } from './log-access.ts';
+import type { MailboxLink } from './mailbox-link.ts';
+
+/**
+ * For an attached thread: waits until its changes are durable. Resolves to an error if they may never be. If
+ * the owner is closing the log, the owner's close() waits for them instead.
+ */
+export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError | undefined> {
+  const { client } = link;
+  if (!link.acknowledgesEarly || client.counters.appends === 0) return undefined;
+  const { sequencer, threads } = client.memory;
+  const tail = client.tail();
+  // It rejects if the owner ends meanwhile. The durable mark decides in that case, too.
+  await link.run(untilKeptOrRefused(client, tail)).catch(() => {});
+  if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
+  return endLostError(sequencer.refused());
+}
+
+/** AFTER the log was marked as closed, and BEFORE attached threads count as gone: one may be writing. */
+export async function untilPenIsBack({ journalPen, threads }: LogMemory): Promise<void> {
+  const holder = journalPen.holder();
+  while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+  }
+}
+
+/** For the owner, after the journal has stopped. Throws if acknowledged changes may be missing on disk. */
+export function checkDurableEnd(client: LogAccess): void {
+  const { sequencer, journalFigures } = client.memory;
+  // The journal may have died before it could refuse further appends.
+  sequencer.refuse(JOURNAL_ENDED);
+  if (journalFigures[Figure.TOLD_EARLY] === 0) return;
+  const reason = journalFigures[Figure.LACKS_END];
+  // The durable mark of a replaced store describes a file that is gone.
+  if (sequencer.durableMark() < client.tail() || reason === STORE_REPLACED) {
+    throw endLostError(reason);
+  }
+}

@@ -1,0 +1,51 @@
+/** For tests: a thread that owns a log and ends when asked, or one that blocks in calls on that log. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { attach, type OpenOptions, open, TangoError, type TangoHandle } from 'tangolog';
+
+export type Ending = 'exit' | 'throw' | 'return' | 'close';
+export type BlockingCall = 'setSync' | 'transactSync' | 'appendSync' | 'trimSync';
+export type EndingData =
+  | { readonly options: OpenOptions }
+  | { readonly handle: TangoHandle; readonly call: BlockingCall };
+
+async function own(options: OpenOptions): Promise<void> {
+  const tango = await open(options);
+  parentPort?.postMessage(tango.handle);
+  parentPort?.once('message', (ending: Ending) => {
+    if (ending === 'exit') process.exit();
+    if (ending === 'throw') throw new Error('the owner fails');
+    if (ending === 'close') void tango.close();
+  });
+}
+
+/** Reports how the loop ends, and then how later calls end. Its event loop does not turn in between. */
+async function block(handle: TangoHandle, call: BlockingCall): Promise<void> {
+  const tango = await attach(handle);
+  const map = await tango.map<number, number>('orders');
+  const calls: Record<BlockingCall, (i: number) => unknown> = {
+    setSync: (i) => map.setSync(i % 100, i),
+    transactSync: (i) => tango.transactSync(() => map.setSync(0, (map.get(0) ?? 0) + i + 1)),
+    appendSync: () => tango.log.appendSync(new Uint8Array(8)),
+    trimSync: () => tango.log.trimSync(tango.log.appendSync(new Uint8Array(8))),
+  };
+  const codeOf = (error: unknown): string => TangoError.from(error).code;
+  const codes: string[] = [];
+  parentPort?.postMessage('ready');
+  try {
+    for (let i = 0; ; i++) calls[call](i);
+  } catch (error) {
+    codes.push(codeOf(error));
+  }
+  for (const later of [
+    () => map.set(1, -1),
+    () => tango.flush(),
+    () => tango.until(() => undefined),
+  ]) {
+    codes.push(await later().then(() => 'none', codeOf));
+  }
+  await tango.close().catch(() => {});
+  parentPort?.postMessage(codes);
+}
+
+const data = workerData as EndingData;
+void ('options' in data ? own(data.options) : block(data.handle, data.call));

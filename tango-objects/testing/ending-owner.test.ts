@@ -1,0 +1,60 @@
+/** No call waits for ever for a log that has ended, however its owner has ended. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { someOf } from '../../shared-memory/testing/amounts.ts';
+import { within } from '../../shared-memory/testing/within.ts';
+import type { BlockingCall, Ending, EndingData } from './ending-owner-worker.ts';
+
+const ENTRY = new URL(`./ending-owner-worker${extname(import.meta.url)}`, import.meta.url);
+const DEADLINE_MS = 30_000;
+
+type Case = [Ending | 'terminate', BlockingCall, OpenOptions & { readonly isOnDisk?: true }];
+
+const CASES: readonly Case[] = [
+  ['terminate', 'setSync', { isOnDisk: true }],
+  ['terminate', 'setSync', { isOnDisk: true, durability: 'later' }],
+  ['terminate', 'trimSync', { isOnDisk: true, durability: 'later' }],
+  ['throw', 'appendSync', { isOnDisk: true, link: 'mailbox' }],
+  ['exit', 'transactSync', { isOnDisk: true }],
+  ['return', 'transactSync', { link: 'mailbox' }],
+  ['terminate', 'setSync', {}],
+  ['close', 'transactSync', { isOnDisk: true }],
+];
+
+const endingOwner = suite('an owner that ends');
+
+for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
+  const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;
+  endingOwner(`by ${ending} ends a loop of ${call} in another thread, ${where}`, async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+    const workers: Worker[] = [];
+    const start = (workerData: EndingData): Worker => {
+      workers.push(new Worker(ENTRY, { workerData }));
+      return workers[workers.length - 1];
+    };
+    try {
+      const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
+      const owner = start({ options });
+      const [handle] = await once(owner, 'message');
+      const blocked = start({ handle, call });
+      await once(blocked, 'message');
+      const reported = once(blocked, 'message');
+      owner.on('error', () => {});
+      if (ending === 'terminate') await owner.terminate();
+      else owner.postMessage(ending);
+      const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
+      assert.equal(codes, Array(4).fill('ERR_CLOSED'));
+    } finally {
+      await Promise.all(workers.map((worker) => worker.terminate()));
+      rmSync(directory, { recursive: true });
+    }
+  });
+}
+
+endingOwner.run();
