@@ -1,10 +1,14 @@
 /** A copy of a running log, as a store of its own: all that is below the tail of one moment. */
 import { randomInt } from 'node:crypto';
+import { TangoError } from '../../actors/tango-error.ts';
 import { firstIncarnation, processAfter, processOf } from '../../shared-memory/process-table.ts';
+import { untilKeptOrRefused } from '../log/kept.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
+import { countTrimmed } from '../log/trimmed-count.ts';
+import type { JournalFolder } from './journal-folder.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
 import { hasStore, takeDirectory, unusable } from './store-directory.ts';
@@ -17,22 +21,22 @@ export interface LogToCopy {
   readonly holds: { hold(position: Position): void; release(position: Position): void };
 }
 
-/** Resolves to the position that the copy reaches, exclusive. */
+/** Trims may overtake a copy. After this many attempts the backup fails. */
+const ATTEMPTS_MAX = 3;
+
+/**
+ * Resolves to the position that the copy reaches, exclusive. Rejects with ERR_TRIMMED if trims overtake it.
+ */
 export async function backUp(log: LogToCopy, directory: string): Promise<Position> {
   const { path, lock, folder } = await takeDirectory(directory);
   try {
     if (hasStore(path)) throw new Error('there is a store already');
-    const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
-    try {
-      const end = await log.run(copy(log, store));
-      nameStore(folder);
-      return end;
-    } catch (error) {
-      removeUnnamed(folder);
-      throw error;
-    } finally {
-      store.file.close();
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const end = await tryBackUp(log, folder);
+      if (end !== undefined) return end;
     }
+    const text = `trims removed entries before the backup had copied them: attempts=${ATTEMPTS_MAX}`;
+    throw new TangoError('ERR_TRIMMED', `${text}; pause log.trim() and log.trimPrefix() meanwhile`);
   } catch (error) {
     throw unusable(path, error);
   } finally {
@@ -40,14 +44,40 @@ export async function backUp(log: LogToCopy, directory: string): Promise<Positio
   }
 }
 
-function* copy({ client, holds }: LogToCopy, { file, shape }: StoreFile): Procedure<Position> {
+/** Resolves to undefined if a trim has overtaken the copy. Only a complete copy stays in the folder. */
+async function tryBackUp(log: LogToCopy, folder: JournalFolder): Promise<Position | undefined> {
+  const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
+  let isComplete = false;
+  try {
+    const end = await log.run(copy(log, store));
+    if (end === undefined) return undefined;
+    nameStore(folder);
+    isComplete = true;
+    return end;
+  } finally {
+    if (!isComplete) removeUnnamed(folder);
+    store.file.close();
+  }
+}
+
+/**
+ * Copies every position below the tail. Checkpoints respect the hold, but the application's own trims do not:
+ * returns undefined if an entry that existed when the tail was read has been trimmed before it was copied.
+ */
+function* copy(
+  { client, holds }: LogToCopy,
+  { file, shape }: StoreFile,
+): Procedure<Position | undefined> {
   const { sequencer, threads, processes } = client.memory;
-  const end = client.tail();
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
-    // A trim that had begun before it saw the hold.
-    const trimMark = Math.min(end, sequencer.trimMark());
+    // A trim may have begun before the hold was visible.
+    const trimMark = sequencer.trimMark();
+    const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
+    // The moment of the backup, AFTER the count. A position stays trimmed, so any later trim raises the
+    // count.
+    const end = client.tail();
     const writer = new JournalWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
     const batches = new LogBatches(client, shape.segmentBytes);
     // Threads that open the copy get numbers that no thread has had here, in any process: also not in one
@@ -65,6 +95,8 @@ function* copy({ client, holds }: LogToCopy, { file, shape }: StoreFile): Proced
     // Once at least: a store has its end from its last batch.
     do {
       batches.collect(writer, end);
+      // AFTER the entries were read.
+      if (sequencer.trimMark() > writer.mark && writer.mark < end) return undefined;
       const isStuck = batches.batch.positions === 0 && writer.mark < end;
       // Its writer has some time to finish, and then it is decided.
       if (isStuck) yield* readPosition(client, writer.mark);
@@ -74,6 +106,10 @@ function* copy({ client, holds }: LogToCopy, { file, shape }: StoreFile): Proced
       held = writer.mark;
       yield* pause(0);
     } while (writer.mark < end);
+    if (batches.trimmedPositions !== trimmedBefore) return undefined;
+    // The copy must not have changes that a crash takes from the store. But it rescues those of a failed
+    // disk.
+    yield* untilKeptOrRefused(client, end);
     return end;
   } finally {
     holds.release(held);

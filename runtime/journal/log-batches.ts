@@ -14,6 +14,8 @@ export class LogBatches {
   readonly batch: BatchWriter;
   /** How many of the trimmed positions the batch has. */
   trimmed = 0;
+  /** How many positions of all batches so far were found trimmed. */
+  trimmedPositions = 0;
   /** The highest incarnation that has written any of it. */
   writtenBy = 0;
   readonly #client: LogAccess;
@@ -55,7 +57,11 @@ export class LogBatches {
     for (;;) {
       const found = this.#found(position);
       if (found === 'junk') return this.#addAbsent(Absent.JUNK);
-      if (found === 'trimmed') return this.#addAbsent(Absent.TRIMMED);
+      if (found === 'trimmed') {
+        const isAdded = this.#addAbsent(Absent.TRIMMED);
+        if (isAdded) this.trimmedPositions++;
+        return isAdded;
+      }
       if (found === 'lost') return this.#addAbsent(Absent.LOST);
       if (found === 'undecided') return isLast && this.#addAbsent(Absent.JUNK);
       const { reader, address } = this.#look;

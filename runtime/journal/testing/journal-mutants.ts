@@ -4,12 +4,16 @@ const SIMULATION = 'runtime/journal/testing/simulation/kept-simulation';
 const IMAGES = 'runtime/journal/testing/crash-images';
 const FAULTS = 'runtime/journal/testing/store-faults';
 const RESULTS = 'tango-objects/testing/kept-results';
+const CLOSING = 'tango-objects/testing/closing';
+const BACKUPS = 'tango-objects/testing/trimmed-backups';
+const BACKUP = 'runtime/journal/backup';
 const WRITER = 'runtime/journal/journal-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
 const STORE = 'runtime/journal/kept-store';
+const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** The first images see every mutant that images can see. */
 const FEW = { IMAGES: '4000' };
 
@@ -92,8 +96,35 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'what is written after the end of a log counts as kept',
     file: JOURNAL,
-    edits: [['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.tell();']],
+    edits: [
+      NO_FILL,
+      ['this.#writeNext(steps, true);', 'this.#writeNext(steps, true), steps.tell();'],
+    ],
     seenBy: [SIMULATION, /what was told is there/],
+  },
+  {
+    what: 'a hole at the end of a closed log is junk only on disk',
+    file: JOURNAL,
+    edits: [NO_FILL],
+    seenBy: [SIMULATION, /a closed log is durable up to its tail/],
+  },
+  {
+    what: 'a slow journal is terminated when the log is closed',
+    file: 'actors/actor-system',
+    edits: [['mayTerminate && worker.terminate()', 'worker.terminate()']],
+    seenBy: [CLOSING, /FAIL/, { CASE: 'takes seconds' }],
+  },
+  {
+    what: 'a backup ignores a prefix trim',
+    file: BACKUP,
+    edits: [['sequencer.trimMark() > writer.mark', 'false']],
+    seenBy: [BACKUPS, /FAIL/, { CASE: 'prefix' }],
+  },
+  {
+    what: 'a backup ignores the trim of one entry',
+    file: BACKUP,
+    edits: [['batches.trimmedPositions !== trimmedBefore', 'false']],
+    seenBy: [BACKUPS, /FAIL/, { CASE: 'single entry' }],
   },
   {
     what: 'the journal takes the pen from a caller that writes',
