@@ -27,6 +27,14 @@ export function durabilityIn(options: unknown): Durability | undefined {
   return isDurability(durability) ? durability : undefined;
 }
 
+/**
+ * The durability with which an object is created or dropped: 'commit' if its options say so, otherwise
+ * undefined, which leaves it to the log.
+ */
+export function commitIn(options: unknown): 'commit' | undefined {
+  return durabilityIn(options) === 'commit' ? 'commit' : undefined;
+}
+
 function isDurability(value: unknown): value is Durability {
   return value === 'commit' || value === 'later';
 }

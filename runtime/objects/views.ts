@@ -25,6 +25,7 @@ import { untilFound } from './playback/until-found.ts';
 import { isTrimmedError } from './records/entry-loader.ts';
 import {
   checkPosition,
+  commitIn,
   durabilityIn,
   type LogClient,
   type OpenGate,
@@ -169,9 +170,9 @@ export class Views {
   drop(name: string): Promise<boolean> {
     if (this.transactions.isInBody) throw inBody('an object is dropped');
     const { memory } = this.client;
-    return this.transactions.transact(() =>
-      this.directory.drop(checkName(name), memory.sequencer.trimMark()),
-    );
+    const drop = () => this.directory.drop(checkName(name), memory.sequencer.trimMark());
+    const open = [...this.hosted.byId.values()].find((object) => object.name === name);
+    return this.transactions.transact(drop, { durability: commitIn(open?.options) });
   }
 
   /** See Tango.checkpoint. */
@@ -308,7 +309,7 @@ export class Views {
   }
 
   readonly learnDrops = (): void => {
-    if (this.client.memory.views.drops() !== this.directory.drops) this.play();
+    if (this.client.memory.views.drops() > this.directory.drops) this.play();
   };
 
   /** If there is nothing new in the log, this takes three looks at shared memory. */

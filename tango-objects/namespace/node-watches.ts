@@ -44,14 +44,16 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
+type Durable = Pick<ObjectBinding, 'told' | 'withDurability'>;
+
 export class NodeWatches extends PlayedWaits {
-  readonly #told: ObjectBinding['told'];
+  readonly #binding: Durable;
   readonly #all = new Set<NodeWatch>();
   readonly #byPath = new Map<string, Set<NodeWatch>>();
 
-  constructor(playUntil: PlayUntil, told?: ObjectBinding['told']) {
+  constructor(playUntil: PlayUntil, binding: Durable) {
     super(playUntil);
-    this.#told = told;
+    this.#binding = binding;
   }
 
   get isEmpty(): boolean {
@@ -86,11 +88,12 @@ export class NodeWatches extends PlayedWaits {
     }
   }
 
-  /** Hands an event over once it is on disk, since it may leave the process then. */
+  /** Delivers an event once it is on disk, whatever the namespace's durability: it may leave the process. */
   hand(event: NodeEvent, { resolve, reject }: Waiter): void {
-    const told = { done: false, value: event } as const;
-    if (this.#told === undefined) resolve(told);
-    else this.#told(Promise.resolve(told)).then(resolve, reject);
+    const result = { done: false, value: event } as const;
+    const { told, withDurability } = this.#binding;
+    if (told === undefined) resolve(result);
+    else withDurability('commit', () => told(Promise.resolve(result))).then(resolve, reject);
   }
 
   protected isWaitedFor(): boolean {

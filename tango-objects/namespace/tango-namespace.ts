@@ -92,7 +92,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     this.#sessions = binding.sessions;
     this.#ended = new EndedSessions(binding.sessions?.own);
     const playUntil: PlayUntil = (look) => this.until(() => this.query(look));
-    this.#watches = new NodeWatches(playUntil, binding.told);
+    this.#watches = new NodeWatches(playUntil, binding);
   }
 
   /** The `ephemeralOwner` of what this thread creates from now on; undefined in history. */

@@ -10,8 +10,8 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { until, within } from '../../shared-memory/testing/within.ts';
-import type { Tango } from '../tango.ts';
+import { rest, until, within } from '../../shared-memory/testing/within.ts';
+import { open, type Tango } from '../tango.ts';
 import { chosen } from './chosen-cases.ts';
 import { codeOf, LINKS, OpenedLogs } from './opened-logs.ts';
 
@@ -153,6 +153,46 @@ for (const durability of ['commit', 'later'] as const) {
     await within(DEADLINE_MS, 'the other results', Promise.all(all));
   });
 }
+
+keptResults("watches, exports and backups wait for the disk, also in a 'later' log", async () => {
+  const options = { ...SMALL, ...LATER, directory: join(directory, 'leaving') };
+  const tango = await logs.openWithThreads(options);
+  const nodes = await tango.namespace('nodes');
+  const ended: string[] = [];
+  const all = await withoutDisk(tango, async () => {
+    const [waiting, buffered] = [nodes.watch('/a').next(), nodes.watch('/a')];
+    const once = nodes.watchOnce('/a', 'exists');
+    await nodes.create('/a');
+    const calls = Object.entries({
+      waiting,
+      buffered: buffered.next(),
+      once,
+      export: tango.export()[Symbol.asyncIterator]().next(),
+      backup: tango.backup(join(directory, 'leaving-copy')),
+    }).map(([name, call]) => call.then(() => ended.push(name)));
+    await rest(200);
+    assert.equal(ended, [], 'nothing leaves the process before it is on disk');
+    return calls;
+  });
+  await within(DEADLINE_MS, 'the results', Promise.all(all));
+});
+
+keptResults('an export and a backup rescue what a failed disk lacks', async () => {
+  const tango = await open({ ...SMALL, ...LATER, directory: join(directory, 'failed') });
+  const map = await tango.map('map');
+  const { journalPen } = new LogMemory(tango.handle.buffers);
+  await withoutDisk(tango, async () => {
+    map.setSync('last', 'rescued');
+    journalPen.pass(journalPen.holder(), Pen.SYNC_FAILED);
+  });
+  let lines = '';
+  for await (const line of tango.export()) lines += line;
+  assert.match(lines, 'rescued');
+  const copy = { directory: join(directory, 'failed-copy') };
+  await tango.backup(copy.directory);
+  assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
+  assert.is((await (await logs.openWithThreads(copy)).map('map')).get('last'), 'rescued');
+});
 
 keptResults('a durability that does not exist is refused, and no object is made', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20 });

@@ -121,7 +121,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a thread that only writes never learns that an object was dropped',
     file: VIEWS,
-    edits: [['memory.views.drops() !== this.directory.drops', 'memory.views.drops() < 0']],
+    edits: [['memory.views.drops() > this.directory.drops', 'memory.views.drops() < 0']],
     seenBy: [DROP, 'ends for every thread'],
   },
   {

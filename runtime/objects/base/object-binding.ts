@@ -58,7 +58,10 @@ export interface ObjectBinding {
   transactSync<T>(body: () => T): T;
   /** Resolves to what `read` finds after a change, as soon as it finds something. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T>;
-  /** As `result`, once the disk has what it was read from; undefined for a log in memory alone. */
+  /**
+   * Delays `result` until what it was read from is durable, if the object's durability asks for that.
+   * undefined for a log in memory.
+   */
   readonly told: (<T>(result: Promise<T>) => Promise<T>) | undefined;
   /** What `calls` begins has this durability instead of the object's, if there is one. */
   withDurability<T>(durability: Durability | undefined, calls: () => T): T;

@@ -119,7 +119,8 @@ export class Straight {
     this.#world.compactSoon();
     const isFree =
       gate.isOpen &&
-      client.memory.views.drops() === directory.drops &&
+      // A directory that was restored from a checkpoint may know of more drops than the shared count.
+      client.memory.views.drops() <= directory.drops &&
       !session.isOver(session.term) &&
       !precedence.isOthers &&
       !compaction.isTight &&

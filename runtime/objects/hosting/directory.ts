@@ -11,7 +11,7 @@ import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import type { ApplyContext } from '../base/player.ts';
 import { ReplicatedObject } from '../base/replicated-object.ts';
-import { Line, type Position, type StreamId } from '../records/log.ts';
+import { type Durability, Line, type Position, type StreamId } from '../records/log.ts';
 import { ON_TRIAL } from '../records/log-reference.ts';
 import { nextIn, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
@@ -89,8 +89,14 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   }
 
   /** Returns what the name stands for now: another thread may have been first. */
-  create(name: string, type: string, refers: boolean): Promise<DirectoryEntry> {
-    return this.change({ name, type, ...(refers && { refers }) }, [name]);
+  create(
+    name: string,
+    type: string,
+    refers: boolean,
+    durability?: Durability,
+  ): Promise<DirectoryEntry> {
+    const operation = { name, type, ...(refers && { refers }) };
+    return this.#binding.withDurability(durability, () => this.change(operation, [name]));
   }
 
   /**

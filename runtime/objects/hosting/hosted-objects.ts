@@ -22,7 +22,7 @@ import type { Compaction } from '../checkpoints/compaction.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
-import { invalid, type Position, type Procedure, pause } from '../records/log.ts';
+import { commitIn, invalid, type Position, type Procedure, pause } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { Directory } from './directory.ts';
@@ -144,7 +144,7 @@ export class HostedObjects {
       this.#world.gate.runSync(() =>
         this.#world.compaction.checkObjects(directory.entries.size + 1),
       );
-      entry = await directory.create(name, typeName, keepsReferences(type));
+      entry = await directory.create(name, typeName, keepsReferences(type), commitIn(options));
     }
     checkType(name, typeName, entry.type);
     const known = this.byId.get(entry.id);

@@ -11,7 +11,7 @@ export {
 } from '../../log/arguments.ts';
 export { trimPrefix } from '../../log/chain.ts';
 export { isRefusedByDisk } from '../../log/disk-error.ts';
-export { checkDurability, type Durability, durabilityIn } from '../../log/durability.ts';
+export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
 export { Feed, type FeedSource, type Reach } from '../../log/feed.ts';
