@@ -259,7 +259,8 @@ export class Tango implements AsyncDisposable {
    * code is ERR_CLOSED: then this log is closed, and `open` with `etcd` (and `directory`) has it.
    * Whenever the process dies, one of the two is in charge: docs/cluster.md. Rejects with
    * ERR_INVALID_ARGUMENT (also for a prefix that is used), ERR_UNSUPPORTED (in threads other than the owner,
-   * without a sequencer), ERR_CLUSTER, ERR_TIMEOUT, ERR_DISK_FULL, ERR_CLOSED.
+   * without a sequencer), ERR_TRIMMED (`log.trim` or `log.trimPrefix` ran meanwhile), ERR_CLUSTER,
+   * ERR_TIMEOUT, ERR_DISK_FULL, ERR_CLOSED.
    */
   async migrate(to: MigrateOptions): Promise<this> {
     checkKeys('migrate', to, ['etcd']);

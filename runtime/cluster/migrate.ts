@@ -18,6 +18,7 @@ import { copyEntry, type Position } from '../log/log-entry.ts';
 import { Look } from '../log/look.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
+import { countTrimmed } from '../log/trimmed-count.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { checkClustered } from './clustered-log.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
@@ -33,14 +34,15 @@ const CLOSE_POSITIONS = 1000;
 const LOCKED_MS = 0.05;
 /** Between two questions to an etcd that does not answer. */
 const ASK_MS = 100;
-/** In the place of a position that is junk or trimmed. */
-const NOTHING: ClusterEntry = {
+/** Placeholders for positions without an entry. The cluster stores both in the same way. */
+const JUNK: ClusterEntry = {
   kind: EntryKind.SYSTEM,
   writer: 0,
   sequence: 0,
   streams: [],
   payload: new Uint8Array(0),
 };
+const TRIMMED: ClusterEntry = { ...JUNK };
 
 /** Whether a store still has to be opened to move its log. Throws if that may be elsewhere already. */
 export function isStillIn(directory: string, etcd: EtcdOptions): boolean {
@@ -86,9 +88,13 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     // A trim that had begun before it saw the hold.
     const first = sequencer.trimMark();
     let next = first;
+    /** Positions that were already trimmed when they were copied. */
+    const trimmed: Position[] = [];
     const copyTo = async (end: Position): Promise<void> => {
       while (next < end) {
-        const entries = await log.run(entriesFrom(client, next, end));
+        const entries = await log.run(entriesFrom(client, next, end, trimmed));
+        // AFTER the entries were read. The application's own trims ignore the hold.
+        if (sequencer.trimMark() > next) throw overtakenError();
         await inParts(entries, async (some) => {
           await copy.append(some.length, encodeEntries(some));
           return [];
@@ -110,6 +116,7 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     try {
       checkSequencer(client);
       await copyTo(client.tail());
+      await log.run(checkNoneTrimmedSince(client, trimmed));
       const { logBytes, entryBytesMax, backpointers } = sizes;
       const processesBefore = processOf(threads.numbered());
       const chains = client.map.active.extents.length;
@@ -129,6 +136,18 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
   }
 }
 
+/** An entry that was copied and then trimmed by itself would be there again in the cluster. */
+function* checkNoneTrimmedSince(client: LogClient, trimmed: readonly Position[]): Procedure<void> {
+  const from = client.memory.sequencer.trimMark();
+  const known = trimmed.filter((position) => position >= from).length;
+  if ((yield* countTrimmed(client, from, client.tail())) > known) throw overtakenError();
+}
+
+function overtakenError(): TangoError {
+  const text = 'the log was trimmed while it was copied, and stays where it is';
+  return new TangoError('ERR_TRIMMED', `${text}: pause log.trim() and log.trimPrefix() meanwhile`);
+}
+
 /** The move needs the sequencer's lock. As long as a thread has it, no sequencer is taken away. */
 function checkSequencer(client: LogClient): void {
   client.refreshProjection();
@@ -141,7 +160,13 @@ function* lock({ memory, incarnation }: LogClient): Procedure<void> {
   while (!memory.sequencer.tryLock(incarnation)) yield* pause(LOCKED_MS);
 }
 
-function* entriesFrom(client: LogClient, from: Position, end: Position): Procedure<ClusterEntry[]> {
+/** The next batch of entries. Adds its trimmed positions to `trimmed`. */
+function* entriesFrom(
+  client: LogClient,
+  from: Position,
+  end: Position,
+  trimmed: Position[],
+): Procedure<ClusterEntry[]> {
   const entries: ClusterEntry[] = [];
   let bytes = 0;
   for (let at = from; at < end && entries.length < BATCH_ENTRIES; at++) {
@@ -149,6 +174,7 @@ function* entriesFrom(client: LogClient, from: Position, end: Position): Procedu
     bytes += clusterEntryBytes(entry.payload.length, entry.streams.length);
     if (bytes > BATCH_BYTES && entries.length > 0) break;
     entries.push(entry);
+    if (entry === TRIMMED) trimmed.push(at);
   }
   return entries;
 }
@@ -157,7 +183,8 @@ function* entryAt(client: LogClient, position: Position): Procedure<ClusterEntry
   const look = new Look(client);
   for (;;) {
     const found = look.read(position, copyEntry);
-    if (found === 'junk' || found === 'trimmed') return NOTHING;
+    if (found === 'junk') return JUNK;
+    if (found === 'trimmed') return TRIMMED;
     if (found === 'undecided') yield* readPosition(client, position);
     else {
       const { kind } = look.reader;

@@ -16,7 +16,7 @@ import { processOf } from '../../../shared-memory/process-table.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf, viewsOf } from '../opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 
@@ -99,6 +99,36 @@ if (ETCD_VERSION !== undefined) {
     assert.is(await other.log.append(new Uint8Array(1)), 300);
     assert.is(await codeOf(() => other.log.reconfigure({ add: 2 })), 'ERR_UNSUPPORTED');
     await Promise.all([moved.close(), other.close()]);
+    await cluster.stop();
+  });
+
+  inLongRun(moves)('a move that a trim has overtaken fails, and can be repeated', async () => {
+    const cluster = await EtcdCluster.start();
+    const trims = {
+      'a prefix that is not copied yet': ({ log }: Tango) => log.trimPrefixSync(log.tailSync() - 1),
+      'an entry that is copied already': ({ log }: Tango) => log.trimSync(3),
+    };
+    for (const [what, trim] of Object.entries(trims)) {
+      const tango = await open({ ...SMALL, compaction: false });
+      // Three batches.
+      for (let i = 0; i < 600; i++) tango.log.appendSync(new Uint8Array(4000));
+      await tango.log.trim(1);
+      const { holds } = viewsOf(tango);
+      const hold = holds.hold.bind(holds);
+      // The move takes its next hold after each batch.
+      holds.hold = (position) => {
+        if (position > 0) {
+          holds.hold = hold;
+          trim(tango);
+        }
+        hold(position);
+      };
+      const etcd = { endpoints: cluster.endpoints, prefix: what.replaceAll(' ', '-') };
+      assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_TRIMMED', what);
+      await using moved = await tango.migrate({ etcd });
+      assert.is.not(moved.log.readSync(3).kind, 'data', what);
+      assert.is(moved.log.readSync(599).kind, 'data', what);
+    }
     await cluster.stop();
   });
 
