@@ -298,8 +298,10 @@ export class Transactions {
     const { gateway } = client;
     if (gateway === undefined || stale) return false;
     if (attempt === LOST || attempt.record !== undefined) return false;
+    // Read BEFORE waiting: other calls of this thread may advance the views in the meantime.
+    const snapshot = playback.position;
     yield* ran(client, gateway.sync());
-    if (client.isTail(playback.position)) return false;
+    if (client.isTail(snapshot)) return false;
     yield* caughtUp(client, playback);
     return true;
   }
