@@ -281,8 +281,18 @@ export class Views {
       writer: this.client.incarnation,
       updateAt: (at) => this.#updateAt(at),
       turn: () => this.run(pause(0)),
+      inTurns: (result) => this.link.inTurns(result),
+      syncCluster: this.client.gateway && this.sync,
+      sendNow: () => this.#sendNow(),
     };
   };
+
+  #sendNow(): void {
+    const { client, gate, playback, transactions } = this;
+    if (transactions.isInBody || playback.isApplying || !gate.isOpen) return;
+    if (client.gateway === undefined && !client.isMoving) this.#plain.settle();
+    else this.#plain.flush();
+  }
 
   /** If an update that a body needs was trimmed, the body starts over: its view cannot catch up. */
   #updateAt(at: LogReference): Update | undefined {

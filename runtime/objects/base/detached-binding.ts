@@ -36,5 +36,8 @@ export function detachedObject<O>(
     told: undefined,
     withDurability: (_durability, calls) => calls(),
     turn: async () => {},
+    inTurns: (result) => result,
+    syncCluster: undefined,
+    sendNow: () => {},
   }));
 }

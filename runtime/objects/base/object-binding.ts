@@ -68,6 +68,15 @@ export interface ObjectBinding {
   updateAt(at: LogReference): Update | undefined;
   /** Resolves after the event loop has had a turn. */
   turn(): Promise<void>;
+  /** @internal Settles as `result` does, but yields to the event loop first if that is overdue. */
+  inTurns<T>(result: Promise<T>): Promise<T>;
+  /** @internal As Tango.sync. undefined outside a cluster, where every read is up to date. */
+  readonly syncCluster: (() => Promise<unknown>) | undefined;
+  /**
+   * @internal Sends this thread's pending changes without waiting for the event loop. Outside a cluster it
+   * blocks, as a read does, until other threads can see them. Does nothing in a transaction.
+   */
+  sendNow(): void;
 }
 
 export function inBody(what: string): TangoError {
