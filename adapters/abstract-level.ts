@@ -1,113 +1,166 @@
-/** `tangolog/abstract-level`: a Level database in a sorted map. */
+/** `tangolog/abstract-level`: a Level database in a sorted map, for abstract-level 2 and 3. */
 import { types } from 'node:util';
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import { TangoError } from '../index.ts';
 import {
   boundsOf,
+  HAS_SNAPSHOTS,
   keyOf,
+  type LevelAccess,
   LevelIterator,
-  type LevelMap,
   type LevelRange,
   LevelSnapshot,
   type ReadOptions,
 } from './level-reading.ts';
-import { checkSortedMap, type GivenSortedMap, transact } from './maps.ts';
+import { MapAccess } from './map-access.ts';
+import { checkSortedMap, type GivenSortedMap } from './maps.ts';
+import { checkOptions, type StoreOptions } from './options.ts';
+
+export type TangoLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & StoreOptions;
 
 type Given = GivenSortedMap<string, Buffer>;
+type Readable = Pick<LevelSnapshot, 'get' | 'getMany' | 'has'>;
 
 type Operation =
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
   | { readonly type: 'del'; readonly key: Buffer };
 
+interface WriteOptions {
+  /** As in classic-level: the write waits for the disk, whatever the durability of the map. */
+  readonly sync?: boolean;
+}
+
+/** Version 1 calls the private methods with callbacks. */
+const IS_SUPPORTED = types.isAsyncFunction(Reflect.get(AbstractLevel.prototype, '_put'));
+
 const MANIFEST = {
   encodings: { buffer: true },
-  has: true,
-  getSync: true,
-  implicitSnapshots: true,
-  explicitSnapshots: true,
+  has: 'has' in AbstractLevel.prototype,
+  getSync: 'getSync' in AbstractLevel.prototype,
+  explicitSnapshots: HAS_SNAPSHOTS,
+  signals: { iterators: true },
   createIfMissing: false,
   errorIfExists: false,
 };
 
 export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K, V> {
   readonly #given: Given | Promise<Given>;
+  readonly #stale: boolean;
   /** Set by _open(), before which abstract-level defers all calls. */
-  #map!: LevelMap;
+  #access!: LevelAccess;
 
   /**
-   * Throws ERR_INVALID_ARGUMENT if `map` is neither a sorted map nor a promise. If a promise yields no
-   * sorted map, the database fails to open. Closing the database leaves the log open.
+   * Throws ERR_INVALID_ARGUMENT if `map` is neither a sorted map nor a promise, and ERR_UNSUPPORTED with
+   * abstract-level 1. If a promise yields no sorted map, the database fails to open. Closing the database
+   * leaves the log open.
    */
-  constructor(map: Given | Promise<Given>, options?: AbstractDatabaseOptions<K, V>) {
-    // BEFORE super(), which schedules the opening.
-    if (!types.isPromise(map)) checkSortedMap<string, Buffer>(map);
-    super(MANIFEST, options);
+  constructor(map: Given | Promise<Given>, options?: TangoLevelOptions<K, V>) {
+    // All checks come BEFORE super(), which schedules the opening.
+    if (!IS_SUPPORTED) {
+      const text = 'tangolog/abstract-level supports abstract-level 2 and 3, but 1 is installed';
+      throw new TangoError('ERR_UNSUPPORTED', text);
+    }
+    const { stale } = checkOptions({ stale: options?.stale }, ['stale']);
+    // The manifest must not change later, so a promised map gets the defaults of abstract-level.
+    const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));
+    super({ ...MANIFEST, ...capabilities }, options);
     this.#given = map;
+    this.#stale = stale;
   }
 
   protected async _open(): Promise<void> {
-    this.#map = checkSortedMap<string, Buffer>(await this.#given);
+    this.#access ??= accessTo(await this.#given, this.#stale);
   }
 
   protected _getSync(key: Buffer, { snapshot }: ReadOptions): Buffer | undefined {
-    return (snapshot ?? this.#map).get(keyOf(key));
+    if (snapshot) return snapshot.get(keyOf(key));
+    return this.#access.readSync(() => this.#access.map.get(keyOf(key)));
   }
 
-  protected async _get(key: Buffer, options: ReadOptions): Promise<Buffer | undefined> {
-    return this._getSync(key, options);
+  protected _get(key: Buffer, options: ReadOptions): Promise<Buffer | undefined> {
+    const own = keyOf(key);
+    return this.#read(options, (source) => source.get(own));
   }
 
-  protected async _getMany(
-    keys: Buffer[],
-    { snapshot }: ReadOptions,
-  ): Promise<(Buffer | undefined)[]> {
-    return (snapshot ?? this.#map).getMany(keys.map(keyOf));
+  protected _getMany(keys: Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
+    const own = keys.map(keyOf);
+    return this.#read(options, (source) => source.getMany(own));
   }
 
-  protected async _has(key: Buffer, { snapshot }: ReadOptions): Promise<boolean> {
-    return (snapshot ?? this.#map).has(keyOf(key));
+  protected _has(key: Buffer, options: ReadOptions): Promise<boolean> {
+    const own = keyOf(key);
+    return this.#read(options, (source) => source.has(own));
   }
 
   protected async _hasMany(keys: Buffer[], options: ReadOptions): Promise<boolean[]> {
     return (await this._getMany(keys, options)).map((value) => value !== undefined);
   }
 
-  protected async _put(key: Buffer, value: Buffer): Promise<void> {
-    await this.#map.set(keyOf(key), value);
+  protected async _put(key: Buffer, value: Buffer, options: WriteOptions): Promise<void> {
+    const { map } = this.#access;
+    await this.#access.track(this.#durably(options, () => map.set(keyOf(key), value)));
   }
 
-  protected async _del(key: Buffer): Promise<void> {
-    await this.#map.delete(keyOf(key));
+  protected async _del(key: Buffer, options: WriteOptions): Promise<void> {
+    const { map } = this.#access;
+    await this.#access.track(this.#durably(options, () => map.delete(keyOf(key))));
   }
 
-  protected async _batch(operations: readonly Operation[]): Promise<void> {
-    await transact(this.#map, () => {
+  protected async _batch(operations: readonly Operation[], options: WriteOptions): Promise<void> {
+    const { map, binding } = this.#access;
+    const changeAll = (): void => {
       for (const operation of operations) {
-        if (operation.type === 'put') this.#map.setSync(keyOf(operation.key), operation.value);
-        else this.#map.deleteSync(keyOf(operation.key));
+        if (operation.type === 'put') map.setSync(keyOf(operation.key), operation.value);
+        else map.deleteSync(keyOf(operation.key));
       }
-    });
+    };
+    await this.#access.track(binding.transact(() => this.#durably(options, changeAll)));
   }
 
-  protected async _clear(range: LevelRange): Promise<void> {
+  protected async _clear(range: LevelRange & WriteOptions): Promise<void> {
+    const { map } = this.#access;
     const { snapshot, limit } = range;
-    if (!snapshot) return this.#map.clear({ ...boundsOf(range), ...(limit >= 0 && { limit }) });
-    const entries = snapshot.range(boundsOf(range));
-    const deletions: Promise<boolean>[] = [];
-    for (
-      let step = entries.next();
-      !step.done && deletions.length !== limit;
-      step = entries.next()
-    ) {
-      deletions.push(this.#map.delete(step.value[0]));
-    }
-    await Promise.all(deletions);
+    const bounds = boundsOf(range);
+    const clear = async (): Promise<void> => {
+      if (!snapshot) return map.clear({ ...bounds, ...(limit >= 0 && { limit }) });
+      const entries = snapshot.range(bounds);
+      const deletions: Promise<boolean>[] = [];
+      while (deletions.length !== limit) {
+        const { done, value: entry } = entries.next();
+        if (done) break;
+        deletions.push(map.delete(entry[0]));
+      }
+      await Promise.all(deletions);
+    };
+    await this.#access.track(this.#durably(range, clear));
   }
 
   protected _iterator(range: LevelRange): LevelIterator<this> {
-    return new LevelIterator(this, range, this.#map);
+    return new LevelIterator(this, range, this.#access);
   }
 
   protected _snapshot(options: object): LevelSnapshot {
-    return new LevelSnapshot(this.#map, options);
+    return new LevelSnapshot(this.#access, options);
   }
+
+  #read<T>({ snapshot }: ReadOptions, read: (source: Readable) => T): Promise<T> {
+    const access = this.#access;
+    return snapshot ? access.readNow(() => read(snapshot)) : access.read(() => read(access.map));
+  }
+
+  #durably<T>({ sync }: WriteOptions, changes: () => T): T {
+    return sync ? this.#access.binding.withDurability('commit', changes) : changes();
+  }
+}
+
+function accessTo(map: Given, stale: boolean): LevelAccess {
+  return new MapAccess(checkSortedMap<string, Buffer>(map), stale);
+}
+
+/** The part of the manifest that depends on where the log lives. */
+function capabilitiesOf({ needsSync, isClustered, binding }: LevelAccess): object {
+  // The manifest may claim implicit snapshots only if they are taken synchronously.
+  const implicitSnapshots = !needsSync;
+  const permanence = isClustered || binding.told !== undefined;
+  return { implicitSnapshots, snapshots: implicitSnapshots, permanence };
 }

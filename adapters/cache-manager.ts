@@ -1,41 +1,59 @@
-/** `tangolog/cache-manager`: a storage adapter for keyv 5, of which cache-manager makes its stores. */
+/** `tangolog/cache-manager`: a storage adapter for the Keyv 5 that cache-manager 6 and 7 use. */
 import { createRequire } from 'node:module';
 import type * as cacheManager from 'cache-manager';
 import { TangoError } from '../index.ts';
-import { type CacheMap, CacheStore } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyv } from './cache-store.ts';
+import type { StoreOptions } from './options.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
-export type KeyvOptions = Omit<Keyv['opts'], 'store'>;
+export type KeyvOptions = Omit<Keyv['opts'], 'store'> & StoreOptions;
 
-/** The `store` of one Keyv of version 5. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map. */
-export function store(map: CacheMap): TangoCacheStore {
-  return new TangoCacheStore(map);
+/** cache-manager is loaded only on demand, so that store() also serves programs that have keyv alone. */
+const require = createRequire(import.meta.url);
+
+/** The `store` of one Keyv 4 or 5. Throws ERR_INVALID_ARGUMENT for a wrong map or bad options. */
+export function store(map: CacheMap, options: StoreOptions | undefined): TangoCacheStore;
+/** The `store` of one Keyv 4 or 5. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map. */
+export function store(map: CacheMap): TangoCacheStore;
+export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
+  return new TangoCacheStore(map, options);
 }
 
 /**
  * One of the `stores` of createCache: store(map) in the Keyv that cache-manager itself uses, whichever
- * version the program has installed. Errors as store().
+ * version the program has installed. Errors as store(); ERR_UNSUPPORTED with cache-manager 5 or older.
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
-  // Loaded only here, so that store() also serves programs that have keyv 5 alone.
-  const { createCache }: typeof cacheManager = createRequire(import.meta.url)('cache-manager');
-  const OwnKeyv = createCache().stores[0].constructor as new (options: object) => Keyv;
-  return new OwnKeyv({ ...options, store: store(map) });
+  const { stale, ...keyvOptions } = { ...options };
+  const own = store(map, { stale });
+  checkVersion();
+  const keyv = createRequire(require.resolve('cache-manager'))('keyv');
+  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: own });
 }
 
-/** Keyv 5 makes setMany and deleteMany of single calls, which share an entry of the log. */
+/** Keyv makes setMany and deleteMany of single calls, which share an entry of the log. */
 class TangoCacheStore extends CacheStore {
-  /** Keyv 5 iterates only over stores that name a database from its list. */
-  readonly opts = { dialect: 'etcd' };
-
-  async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    // Without a Keyv in between, cache-manager would seem to work, but wrap() would never find a value.
-    if (!Object.hasOwn(this, 'namespace')) {
-      const text = 'store(map) belongs in a Keyv of version 5: pass createKeyv(map) to createCache';
-      throw new TangoError('ERR_UNSUPPORTED', text);
-    }
-    return this.keep(key, value, ttlMs || undefined);
+  /** Fails with ERR_UNSUPPORTED outside a Keyv, where cache-manager's wrap() would never find a value. */
+  set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
+    if (this.hasNamespace) return this.keep(key, value, ttlMs || undefined);
+    // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.
+    checkVersion();
+    return Promise.reject(outsideKeyv());
   }
 }
 
-export type { TangoCacheStore };
+/** Throws ERR_UNSUPPORTED if the installed cache-manager is too old. */
+function checkVersion(): void {
+  let installed: object;
+  try {
+    installed = require('cache-manager');
+  } catch {
+    // createKeyv() reports a missing package, and store() does not need it.
+    return;
+  }
+  if (!('caching' in installed)) return;
+  const text = 'tangolog/cache-manager supports cache-manager 6 and 7, but 5 or older is installed';
+  throw new TangoError('ERR_UNSUPPORTED', text);
+}
+
+export type { StoreOptions, TangoCacheStore };

@@ -1,69 +1,153 @@
-/** What the stores for keyv 5 and keyv 6 have in common. A namespace is a range of a sorted map. */
+/** What the stores for all versions of keyv have in common. A namespace is a range of a sorted map. */
 import { EventEmitter } from 'node:events';
-import type { TangoSortedMap } from '../index.ts';
+import { TangoError, type TangoSortedMap } from '../index.ts';
+import { MapAccess } from './map-access.ts';
 import { checkSortedMap, type GivenSortedMap, ttlOf } from './maps.ts';
+import { checkOptions, ignoreIndex, type StoreOptions } from './options.ts';
 
 type CacheKey = [namespace: string, key: string];
 export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 
+/** cache-manager 5 calls these methods on its store. Later versions need a Keyv instead. */
+const CACHE_MANAGER_5_METHODS = ['del', 'reset', 'mget', 'mset', 'mdel', 'keys', 'ttl'];
+
 /** Keyv wants an emitter. Nothing is emitted: a call that fails rejects, and Keyv reports that. */
 export abstract class CacheStore extends EventEmitter {
-  /** Absent until Keyv sets it. */
-  declare namespace?: string | undefined;
-  readonly #map: TangoSortedMap<CacheKey, unknown>;
+  static {
+    const value = (): Promise<never> => Promise.reject(outsideKeyv());
+    for (const name of CACHE_MANAGER_5_METHODS) {
+      Object.defineProperty(CacheStore.prototype, name, {
+        value,
+        writable: true,
+        configurable: true,
+      });
+    }
+  }
 
-  constructor(map: CacheMap) {
+  readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
+  /** Keyv 4 and 5 iterate only over stores that name a database from their lists. */
+  readonly #opts = { dialect: 'sqlite', url: '' };
+  #namespace: string | undefined;
+  /** The value that the last assignment replaced, until `opts` is read or the current task ends. */
+  #replaced: { readonly namespace: string | undefined } | undefined;
+  /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
+  protected hasNamespace = false;
+  /** How many instances of Keyv 4 or 5 use this store. */
+  protected olderKeyvs = 0;
+
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map, or for bad options. */
+  constructor(map: CacheMap, options: StoreOptions | undefined) {
     super();
-    this.#map = checkSortedMap<CacheKey, unknown>(map);
+    const { stale } = checkOptions(ignoreIndex(options), ['stale']);
+    this.#access = new MapAccess(checkSortedMap<CacheKey, unknown>(map), stale);
+  }
+
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  /** Throws ERR_UNSUPPORTED if the change would also move another Keyv to the new namespace. */
+  set namespace(namespace: string | undefined) {
+    if (this.keyvs() > 1 && namespace !== this.#namespace) throw sharedStore();
+    this.#replaced = { namespace: this.#namespace };
+    void Promise.resolve().then(() => (this.#replaced = undefined));
+    this.#namespace = namespace;
+    this.hasNamespace = true;
+  }
+
+  /** The constructors of Keyv 4 and 5 assign `namespace` and then read this, which identifies them. */
+  get opts(): { dialect: string; url: string } {
+    const replaced = this.#replaced;
+    this.#replaced = undefined;
+    const others = this.keyvs();
+    const hasKeyv6 = others > this.olderKeyvs;
+    // Without a further listener, the assignment came from a Keyv 6 and this read from the program.
+    if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= others))
+      return this.#opts;
+    if (hasKeyv6 || (others > 0 && replaced.namespace !== this.#namespace)) {
+      this.#namespace = replaced.namespace;
+      throw sharedStore();
+    }
+    this.olderKeyvs++;
+    return this.#opts;
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return this.#map.get(this.#keyOf(key)) as Value | undefined;
+    const own = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.get(own) as Value | undefined);
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return this.#map.getMany(keys.map((key) => this.#keyOf(key))) as (Value | undefined)[];
+    const own = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => this.#access.map.getMany(own) as (Value | undefined)[]);
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#map.has(this.#keyOf(key));
+    const own = this.#keyOf(key);
+    return this.#access.read(() => this.#access.map.has(own));
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return keys.map((key) => this.#map.has(this.#keyOf(key)));
+    const own = keys.map((key) => this.#keyOf(key));
+    return this.#access.read(() => own.map((key) => this.#access.map.has(key)));
   }
 
   async delete(key: string): Promise<boolean> {
-    return this.#map.delete(this.#keyOf(key));
+    return this.#access.track(this.#access.map.delete(this.#keyOf(key)));
   }
 
   async clear(): Promise<void> {
-    await this.#map.clear(this.#range());
+    await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
   async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
-    for (const [[, key], value] of this.#map.range(this.#range())) {
+    const access = this.#access;
+    const range = this.#range();
+    for (const [[, key], value] of await access.read(() => access.map.range(range))) {
       yield [key, value as Awaited<Value>];
+      await access.yieldIfDue();
     }
   }
 
   /** The log belongs to the program, and stays open. */
   async disconnect(): Promise<void> {}
 
+  /** How many Keyv instances use this store. */
+  protected keyvs(): number {
+    return this.olderKeyvs;
+  }
+
   /** `leftMs` undefined: for ever. A value that has already expired still replaces the one before. */
   protected async keep(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
-    const own = this.#keyOf(key);
-    if (leftMs === undefined) await this.#map.set(own, value);
-    else if (leftMs <= 0) await this.#map.delete(own);
-    else await this.#map.set(own, value, { ttlMs: ttlOf(leftMs) });
+    if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
+    else {
+      const options = leftMs === undefined ? undefined : { ttlMs: ttlOf(leftMs) };
+      await this.#access.track(this.#access.map.set(this.#keyOf(key), value, options));
+    }
     return true;
   }
 
   #keyOf(key: string): CacheKey {
-    return [this.namespace ?? '', key];
+    return [this.#namespace ?? '', key];
   }
 
   #range(): { prefix: [string] } {
-    return { prefix: [this.namespace ?? ''] };
+    return { prefix: [this.#namespace ?? ''] };
   }
+}
+
+/** The error for a store that is used by cache-manager directly, or by a Keyv that it does not support. */
+export function outsideKeyv(): TangoError {
+  const text =
+    'this store must be used through a Keyv. For cache-manager 6 or 7 (5 is not supported), pass ' +
+    'createKeyv(map) from tangolog/cache-manager to createCache. For keyv 4, 5 or 6, pass store(map) from ' +
+    'tangolog/keyv to new Keyv()';
+  return new TangoError('ERR_UNSUPPORTED', text);
+}
+
+export function sharedStore(): TangoError {
+  const text =
+    'Keyv instances with different namespaces or versions cannot share a store: call store(map) once for ' +
+    'each Keyv; they can share the map';
+  return new TangoError('ERR_UNSUPPORTED', text);
 }

@@ -1,24 +1,30 @@
 /** `tangolog/express-rate-limit`: limits that hold for all threads together. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
-import { addHit, HitCounts, type Hits, refundHit } from './hits.ts';
-import { type AnyMap, checkMap, type GivenMap } from './maps.ts';
+import { addHit, clientKeyOf, HitCounts, type Hits, refundHit } from './hits.ts';
+import type { GivenMap } from './maps.ts';
+import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
+type HitMap = GivenMap<string, number>;
+
+/** The `store` of one limiter. Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+export function store(map: HitMap, options: LimitStoreOptions | undefined): TangoRateLimitStore;
 /** The `store` of one limiter. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
-export function store(map: GivenMap<string, number>): TangoRateLimitStore {
-  return new TangoRateLimitStore(checkMap<string, number>(map));
+export function store(map: HitMap): TangoRateLimitStore;
+export function store(map: HitMap, options?: LimitStoreOptions): TangoRateLimitStore {
+  return new TangoRateLimitStore(new HitCounts(map, options));
 }
 
 class TangoRateLimitStore implements Store {
-  /** With the name of the class, this tells the package whether two limiters count in one place. */
+  /** The map's name and the `prefix` option. The package uses it to detect requests counted twice. */
   readonly prefix: string;
   readonly localKeys = false;
   readonly #counts: HitCounts;
   /** The package's default, until it calls init(). */
   #windowMs = 60_000;
 
-  constructor(map: AnyMap<string, number>) {
-    this.#counts = new HitCounts(map);
-    this.prefix = `${map.name}:`;
+  constructor(counts: HitCounts) {
+    this.#counts = counts;
+    this.prefix = counts.location;
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
@@ -26,20 +32,21 @@ class TangoRateLimitStore implements Store {
   }
 
   async get(key: string): Promise<ClientRateLimitInfo | undefined> {
-    const hits = await this.#counts.change(key, (same) => same);
+    const hits = await this.#counts.get(clientKeyOf(key));
     return hits && infoOf(hits);
   }
 
-  increment(key: string): Promise<ClientRateLimitInfo> {
-    return this.#counts.change(key, (hits, now) => addHit(hits, now, this.#windowMs)).then(infoOf);
+  async increment(key: string): Promise<ClientRateLimitInfo> {
+    const count = (hits: Hits | undefined, now: number): Hits => addHit(hits, now, this.#windowMs);
+    return infoOf(await this.#counts.change(clientKeyOf(key), count));
   }
 
   async decrement(key: string): Promise<void> {
-    await this.#counts.change(key, refundHit);
+    await this.#counts.change(clientKeyOf(key), refundHit);
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.#counts.change(key, () => undefined);
+    await this.#counts.change(clientKeyOf(key), () => undefined);
   }
 
   resetAll(): Promise<void> {
@@ -51,4 +58,4 @@ function infoOf({ count, endsAt }: Hits): ClientRateLimitInfo {
   return { totalHits: count, resetTime: new Date(endsAt) };
 }
 
-export type { TangoRateLimitStore };
+export type { LimitStoreOptions, TangoRateLimitStore };

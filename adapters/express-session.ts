@@ -2,7 +2,8 @@
 import { type SessionData, Store } from 'express-session';
 import { type Callback, callBack } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
-import { type SessionStoreOptions, WebSessions } from './web-sessions.ts';
+import type { SessionStoreOptions } from './options.ts';
+import { WebSessions } from './web-sessions.ts';
 
 /** The `store` of the middleware. Throws ERR_INVALID_ARGUMENT for what is not a map, and for bad options. */
 export function store(
@@ -38,19 +39,15 @@ class TangoSessionStore extends Store {
 
   /** By their ids. */
   override all(callback: Callback<Record<string, SessionData>>): void {
-    callBack(callback, () => {
-      const all = Array.from(this.#sessions.map.keys(), (id) => [id, this.#sessions.get(id)]);
-      return Object.fromEntries(all.filter(([, session]) => session !== undefined));
-    });
+    callBack(callback, () => this.#sessions.all());
   }
 
   override length(callback: Callback<number>): void {
-    // `size` would include sessions that have expired but are not deleted yet.
-    callBack(callback, () => Array.from(this.#sessions.map.keys()).length);
+    callBack(callback, () => this.#sessions.count());
   }
 
   override clear(callback?: Callback): void {
-    callBack(callback, () => this.#sessions.map.clear());
+    callBack(callback, () => this.#sessions.clear());
   }
 }
 

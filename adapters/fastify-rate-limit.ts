@@ -1,13 +1,23 @@
 /** `tangolog/fastify-rate-limit`: limits that hold for all threads together. */
 import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/rate-limit';
 import { type Callback, callBack } from './call-back.ts';
-import { addHit, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
-import { checkMap, type GivenMap } from './maps.ts';
+import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
+import type { GivenMap } from './maps.ts';
+import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
+
+export type { LimitStoreOptions };
+
+type HitMap = GivenMap<string, number>;
 
 /** What the plugin passes for a limit; its own types leave all of this out. */
 interface Limit {
   readonly max?: unknown;
   readonly timeWindow?: unknown;
+  readonly ban?: unknown;
+  readonly onBanReach?: unknown;
+  readonly onExceeding?: unknown;
+  readonly onExceeded?: unknown;
+  readonly groupId?: string;
   readonly continueExceeding?: boolean;
   readonly exponentialBackoff?: boolean;
   readonly routeInfo?: { readonly method?: string | string[]; readonly url?: string };
@@ -19,9 +29,15 @@ interface State {
   readonly ttl: number;
 }
 
-/** The `store` of one registration of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
-export function store(map: GivenMap<string, number>): FastifyRateLimitStoreCtor {
-  const counts = new HitCounts(checkMap<string, number>(map));
+/** The `store` of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+export function store(
+  map: HitMap,
+  options: LimitStoreOptions | undefined,
+): FastifyRateLimitStoreCtor;
+/** The `store` of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
+export function store(map: HitMap): FastifyRateLimitStoreCtor;
+export function store(map: HitMap, options?: LimitStoreOptions): FastifyRateLimitStoreCtor {
+  const counts = new HitCounts(map, options);
   return class extends LimitStore {
     constructor(limit: object) {
       super(counts, limit, 'global|');
@@ -32,17 +48,27 @@ export function store(map: GivenMap<string, number>): FastifyRateLimitStoreCtor 
 class LimitStore implements FastifyRateLimitStore {
   readonly #counts: HitCounts;
   readonly #limit: Limit;
-  readonly #prefix: string;
+  /** Prepended to the keys of this limit. */
+  readonly #scope: string;
+  /**
+   * For a group, the scopes that its routes have without `groupId`. Earlier releases counted there, so the
+   * first window of a group starts with those counts.
+   */
+  readonly #routeScopes: readonly string[];
   /** How many children have each name. */
   readonly #children = new Map<string, number>();
+  /** The #routeScopes of each group of children. */
+  readonly #groups = new Map<string, string[]>();
 
-  constructor(counts: HitCounts, limit: Limit, prefix: string) {
+  constructor(counts: HitCounts, limit: Limit, scope: string, routeScopes: readonly string[] = []) {
     this.#counts = counts;
     this.#limit = limit;
-    this.#prefix = prefix;
+    this.#scope = scope;
+    this.#routeScopes = routeScopes;
   }
 
-  incr(client: string, callback: Callback<State>, windowMs: number, max: number): void {
+  incr(client: string, callback: Callback<State>, third: number, fourth: number): void {
+    const { windowMs, max } = incrArguments(this.#limit, third, fourth);
     this.#answer(client, callback, (before, now) => {
       const hits = addHit(before, now, windowMs);
       const { continueExceeding, exponentialBackoff } = this.#limit;
@@ -54,24 +80,58 @@ class LimitStore implements FastifyRateLimitStore {
   }
 
   read(client: string, callback: Callback<State>): void {
-    this.#answer(client, callback, (same) => same);
+    this.#answer(client, callback);
   }
 
   decr(client: string, callback: Callback<State>): void {
     this.#answer(client, callback, refundHit);
   }
 
-  /** A limit that counts separately, under a prefix that every thread arrives at by itself. */
+  /** A limit that counts separately, or with its group. Every thread derives the same scope for it. */
   child(limit: object): LimitStore {
     const name = nameOf(limit);
     const nth = (this.#children.get(name) ?? 0) + 1;
     this.#children.set(name, nth);
-    return new LimitStore(this.#counts, limit, `${name} #${nth}|`);
+    const scope = `${name} #${nth}|`;
+    const { groupId }: Limit = limit;
+    if (!groupId) return new LimitStore(this.#counts, limit, scope);
+    const routeScopes = this.#groups.get(groupId) ?? [];
+    routeScopes.push(scope);
+    this.#groups.set(groupId, routeScopes);
+    return new LimitStore(this.#counts, limit, `group ${JSON.stringify(groupId)}|`, routeScopes);
   }
 
-  #answer(client: string, callback: Callback<State>, step: Step): void {
-    callBack(callback, () => this.#counts.change(this.#prefix + client, step).then(stateOf));
+  /** Without `step` it only reads. */
+  #answer(client: unknown, callback: Callback<State>, step?: Step): void {
+    callBack(callback, async () => {
+      const clientKey = clientKeyOf(client);
+      const key = this.#scope + clientKey;
+      const formerKeys = this.#routeScopes.map((scope) => scope + clientKey);
+      const counts = this.#counts;
+      return stateOf(
+        await (step ? counts.change(key, step, formerKeys) : counts.get(key, formerKeys)),
+      );
+    });
   }
+}
+
+/**
+ * Since version 10 the plugin calls `incr(key, callback, timeWindow, max)`. Version 9 calls
+ * `incr(key, callback, max, ban)`, and passes its window, which is always a number, only with the limit.
+ */
+function incrArguments(
+  limit: Limit,
+  third: number,
+  fourth: number | undefined,
+): { windowMs: number; max: number } {
+  const { timeWindow, max, ban, onBanReach, onExceeding, onExceeded } = limit;
+  if (typeof timeWindow !== 'number' || (fourth !== undefined && fourth !== ban)) {
+    return { windowMs: third, max: fourth ?? Number.POSITIVE_INFINITY };
+  }
+  if (typeof max === 'number') return { windowMs: timeWindow, max };
+  // A computed `max` may equal `ban` or `timeWindow`. Only version 9 sets absent callbacks to null.
+  const isVersion9 = third !== timeWindow || [onBanReach, onExceeding, onExceeded].includes(null);
+  return { windowMs: timeWindow, max: isVersion9 ? third : (fourth ?? third) };
 }
 
 /** A limit made by `createRateLimit` or `rateLimit` has no route, and goes by its numbers. */

@@ -2,7 +2,8 @@
 import type { SessionStore } from '@fastify/session';
 import { callBack } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
-import { type SessionStoreOptions, WebSessions } from './web-sessions.ts';
+import type { SessionStoreOptions } from './options.ts';
+import { WebSessions } from './web-sessions.ts';
 
 export type { SessionStoreOptions };
 
@@ -12,7 +13,7 @@ type Session = Parameters<SessionStore['set']>[1];
 export function store(map: GivenMap<string, string>, options?: SessionStoreOptions): SessionStore {
   const sessions = new WebSessions<Session>(map, options);
   return {
-    get: (id, callback) => callBack(callback, () => sessions.get(id) ?? null),
+    get: (id, callback) => callBack(callback, async () => (await sessions.get(id)) ?? null),
     set: (id, session, callback) => callBack(callback, () => sessions.set(id, session)),
     destroy: (id, callback) => callBack(callback, () => sessions.destroy(id)),
   };

@@ -1,7 +1,8 @@
-/** What both rate limiters keep: a count per key, whose deadline is the end of its window. */
-import { TangoError } from '../index.ts';
-import { type AnyMap, isInBody, transact, ttlOf } from './maps.ts';
-import { Rounds } from './rounds.ts';
+/** What both rate limiters store: a count per key, which expires at the end of its window. */
+import { isUtf8 } from 'node:buffer';
+import { checkMap, type GivenMap, invalid, ttlOf } from './maps.ts';
+import { checkOptions, ignoreIndex, type PrefixedStoreOptions } from './options.ts';
+import { PrefixedKeys } from './prefixed-keys.ts';
 
 export interface Hits {
   readonly count: number;
@@ -15,73 +16,83 @@ type Window = Hits | undefined;
 /** Returns the window after a call, the same one if nothing changes. It may run again. */
 export type Step<T extends Window = Window> = (hits: Window, now: number) => T;
 
-interface Call {
-  readonly key: string;
-  readonly step: Step;
-  done(hits: Window): void;
-  failed(error: unknown): void;
-}
-
 export class HitCounts {
-  readonly #map: AnyMap<string, number>;
-  readonly #rounds: Rounds<Call>;
+  readonly #keys: PrefixedKeys<number>;
 
-  constructor(map: AnyMap<string, number>) {
-    this.#map = map;
-    this.#rounds = new Rounds(
-      () => isInBody(map),
-      (calls) => void this.#run(calls),
-    );
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+  constructor(map: GivenMap<string, number>, options: PrefixedStoreOptions | undefined) {
+    const checked = checkOptions(ignoreIndex(options), ['prefix', 'stale']);
+    this.#keys = new PrefixedKeys(checkMap<string, number>(map), checked);
   }
 
-  /** Atomic. Resolves to what `step` has returned. */
-  change<T extends Window>(key: string, step: Step<T>): Promise<T> {
-    return new Promise((done, failed) => {
-      this.#rounds.add({ key: String(key), step, done: done as Call['done'], failed });
+  /** Identifies where the counts are stored. */
+  get location(): string {
+    return `${this.#keys.map.name}:${this.#keys.prefix}`;
+  }
+
+  /** `formerKeys`: as for change(). */
+  get(key: string, formerKeys: readonly string[] = []): Promise<Window> {
+    const keys = this.#keys;
+    const isStale = keys.isClustered && !keys.needsSync;
+    if (isStale) return keys.read(() => this.#find(key, formerKeys));
+    // A transaction reads count and deadline at one moment, and waits for a cluster by itself.
+    return this.change(key, (hits) => hits, formerKeys);
+  }
+
+  /**
+   * Applies `step` atomically, and resolves to its result. If `key` has no window, `step` receives the sum
+   * of the windows of `formerKeys`.
+   */
+  change<T extends Window>(
+    key: string,
+    step: Step<T>,
+    formerKeys: readonly string[] = [],
+  ): Promise<T> {
+    const { map, prefix } = this.#keys;
+    const stored = prefix + key;
+    return this.#keys.update(stored, () => {
+      const now = Date.now();
+      const before = this.#find(key, formerKeys);
+      const after = step(before, now);
+      if (after === before) return after;
+      if (after === undefined) map.deleteSync(stored);
+      else map.setUntilSync(stored, after.count, Math.min(after.endsAt, now + ttlOf(Infinity)));
+      return after;
     });
   }
 
   clear(): Promise<void> {
-    this.#rounds.end();
-    return this.#map.clear();
+    return this.#keys.clear();
   }
 
-  async #run(calls: readonly Call[]): Promise<void> {
-    try {
-      const results = await transact(this.#map, () => this.#count(calls));
-      for (let i = 0; i < calls.length; i++) calls[i].done(results[i]);
-    } catch (error) {
-      // Nothing was changed, and one bad call must not fail the others.
-      const isRefused = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
-      for (const call of calls) {
-        if (isRefused && calls.length > 1) void this.#run([call]);
-        else call.failed(error);
-      }
-    }
-  }
-
-  /** All reads come BEFORE the first change, so that nothing has to be made on trial. */
-  #count(calls: readonly Call[]): Window[] {
-    const map = this.#map;
-    const now = Date.now();
-    const changed = new Map<string, Window>();
-    const results = calls.map(({ key, step }) => {
-      const before = changed.has(key) ? changed.get(key) : this.#read(key);
-      const after = step(before, now);
-      if (after !== before) changed.set(key, after);
-      return after;
-    });
-    changed.forEach((hits, key) => {
-      if (hits === undefined) map.deleteSync(key);
-      else map.setUntilSync(key, hits.count, Math.min(hits.endsAt, now + ttlOf(Infinity)));
-    });
-    return results;
+  #find(key: string, formerKeys: readonly string[]): Window {
+    return this.#read(key) ?? sumOf(formerKeys.flatMap((former) => this.#read(former) ?? []));
   }
 
   #read(key: string): Window {
-    const endsAt = this.#map.expiresAt(key);
-    return endsAt === undefined ? undefined : { count: this.#map.get(key)!, endsAt };
+    const { map, prefix } = this.#keys;
+    const endsAt = map.expiresAt(prefix + key);
+    if (endsAt === undefined) return undefined;
+    const count = map.get(prefix + key);
+    return count === undefined ? undefined : { count, endsAt };
   }
+}
+
+/**
+ * Converts the result of a `keyGenerator` to a string. Throws ERR_INVALID_ARGUMENT if the string would not
+ * identify the client: all plain objects convert to '[object Object]', and would share one count.
+ */
+export function clientKeyOf(key: unknown): string {
+  if (typeof key === 'string') return key;
+  // Decoding would replace every invalid byte with the same character.
+  if (Buffer.isBuffer(key) && !isUtf8(key)) return key.toString('hex');
+  if (Array.isArray(key)) return key.map((part) => clientKeyOf(part ?? '')).join();
+  const isObject = typeof key === 'object' && key !== null;
+  const isOpaque = isObject && (!key.toString || /^\[object \w+\]$/.test(String(key)));
+  if (isOpaque || typeof key === 'function' || typeof key === 'symbol') {
+    throw invalid('key', key, 'a string, a number, or an object with its own toString()');
+  }
+  return String(key);
 }
 
 /** The first hit opens a window; later ones leave its end where it is. */
@@ -92,4 +103,10 @@ export function addHit(hits: Window, now: number, windowMs: number): Hits {
 /** Opens no window, and stops at zero. */
 export function refundHit(hits: Window): Window {
   return hits?.count ? { count: hits.count - 1, endsAt: hits.endsAt } : hits;
+}
+
+function sumOf(windows: readonly Hits[]): Window {
+  if (windows.length === 0) return undefined;
+  const count = windows.reduce((sum, hits) => sum + hits.count, 0);
+  return { count, endsAt: Math.max(...windows.map(({ endsAt }) => endsAt)) };
 }

@@ -1,38 +1,72 @@
-/** `tangolog/keyv`: a storage adapter for keyv 6. */
-// Not by name: with keyv 5 installed this module has to load, so that it can say what is wrong.
+/** `tangolog/keyv`: a storage adapter for keyv 4, 5 and 6. */
+// A named import would fail to load with keyv 4 or 5.
 import * as keyv from 'keyv';
-import { TangoError } from '../index.ts';
-import { type CacheMap, CacheStore } from './cache-store.ts';
+import { type CacheMap, CacheStore, outsideKeyv, sharedStore } from './cache-store.ts';
+import type { StoreOptions } from './options.ts';
 
+export type { StoreOptions };
+
+/** A smaller `expires` would be a date before 2001, so the caller has passed a duration. */
+const EXPIRES_MIN = 1e12;
+
+/** The `store` of one Keyv. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map, or for bad options. */
+export function store(map: CacheMap, options: StoreOptions | undefined): keyv.KeyvStorageAdapter;
 /** The `store` of one Keyv. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map. */
-export function store(map: CacheMap): keyv.KeyvStorageAdapter {
-  return new TangoKeyvStore(map);
+export function store(map: CacheMap): keyv.KeyvStorageAdapter;
+export function store(map: CacheMap, options?: StoreOptions): keyv.KeyvStorageAdapter {
+  return new TangoKeyvStore(map, options);
 }
 
 class TangoKeyvStore extends CacheStore {
   // The types of Node 20 describe these two more loosely than keyv accepts.
   declare listeners: keyv.KeyvStorageAdapter['listeners'];
   declare rawListeners: keyv.KeyvStorageAdapter['rawListeners'];
+  #capabilityReads = 0;
+  /** cache-manager has called get() on this store as if it were a Keyv. */
+  #isInCacheManager = false;
 
+  /** Only Keyv 6 reads this. */
   get capabilities(): keyv.KeyvStorageCapability {
-    return keyv.keyvStorageCapability(this);
+    if (this.olderKeyvs > 0) throw sharedStore();
+    this.#capabilityReads++;
+    // The Keyv 6 may belong to another package, while the program has installed an older version.
+    return keyv.keyvStorageCapability?.(this) ?? { expires: true };
   }
 
-  /** Only an older Keyv reads this. Its durations would be taken for dates in 1970, and nothing kept. */
-  get opts(): never {
-    const text = 'tangolog/keyv needs keyv 6: for keyv 5, use store() of tangolog/cache-manager';
-    throw new TangoError('ERR_UNSUPPORTED', text);
+  override get opts(): { dialect: string; url: string } {
+    const opts = super.opts;
+    // Older versions have other signatures for these methods, and fall back to single calls without them.
+    if (this.olderKeyvs > 0) Object.assign(this, { setMany: undefined, deleteMany: undefined });
+    return opts;
   }
 
-  async set(key: string, value: unknown, expires?: number): Promise<boolean> {
-    return this.keep(key, value, typeof expires === 'number' ? expires - Date.now() : undefined);
+  override async get<Value>(key: string, options?: { raw?: boolean }): Promise<Value | undefined> {
+    // wrap() of cache-manager ignores this error, but reports the error of the set() that follows.
+    if (options?.raw === true && this.keyvs() === 0) this.#isInCacheManager = true;
+    if (this.#isInCacheManager) throw outsideKeyv();
+    return super.get(key);
+  }
+
+  /** `expiry` is a timestamp in Keyv 6, and a duration in milliseconds in older versions. */
+  async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
+    if (this.olderKeyvs > 0) return this.keep(key, value, expiry || undefined);
+    if (this.#isInCacheManager) throw outsideKeyv();
+    if (typeof expiry !== 'number') return this.keep(key, value, undefined);
+    if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyv();
+    return this.keep(key, value, expiry - Date.now());
   }
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {
+    if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyv();
     return Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
   }
 
   async deleteMany(keys: string[]): Promise<boolean[]> {
     return Promise.all(keys.map((key) => this.delete(key)));
+  }
+
+  /** Each Keyv 6 reads `capabilities` and adds an error listener. A program may do either by itself. */
+  protected override keyvs(): number {
+    return this.olderKeyvs || Math.min(this.#capabilityReads, this.listenerCount('error'));
   }
 }

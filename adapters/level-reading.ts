@@ -1,9 +1,10 @@
 /** The iterators and snapshots of a TangoLevel. */
-import { AbstractIterator, AbstractSnapshot } from 'abstract-level';
+// A named import would fail to load with abstract-level 1 or 2, which have no AbstractSnapshot.
+import * as level from 'abstract-level';
 import type { RangeIterator, RangeOptions, TangoSortedMap } from '../index.ts';
-import { transactSync } from './maps.ts';
+import type { MapAccess } from './map-access.ts';
 
-export type LevelMap = TangoSortedMap<string, Buffer>;
+export type LevelAccess = MapAccess<string, Buffer, TangoSortedMap<string, Buffer>>;
 type Bounds = RangeOptions<string>;
 type Entries = Pick<RangeIterator<string, Buffer>, 'next' | 'seek'>;
 
@@ -19,7 +20,10 @@ export interface LevelRange extends ReadOptions {
   readonly reverse: boolean;
   /** -1: none. */
   readonly limit: number;
+  readonly signal?: AbortSignal;
 }
+
+export const HAS_SNAPSHOTS = level.AbstractSnapshot !== undefined;
 
 const ABOVE_ALL_KEYS = '\u0100';
 
@@ -37,45 +41,90 @@ export function boundsOf({ gt, gte, lt, lte, reverse }: LevelRange): Bounds {
   };
 }
 
-/** The base class keeps to the limit. */
-export class LevelIterator<Database> extends AbstractIterator<Database, Buffer, Buffer> {
+/** The base class enforces the limit. */
+export class LevelIterator<Database> extends level.AbstractIterator<Database, Buffer, Buffer> {
+  readonly #access: LevelAccess;
   readonly #bounds: Bounds;
-  readonly #entries: Entries;
+  readonly #signal: AbortSignal | undefined;
+  /** A promise until the cluster has answered. */
+  #entries: Entries | Promise<Entries>;
+  /** The target of a seek that the next read has to apply. */
+  #target: string | undefined;
   /** In Level a seek beyond either bound ends the iteration, until the next seek. */
   #isOutside = false;
 
-  constructor(database: Database, range: LevelRange, map: LevelMap) {
+  constructor(database: Database, range: LevelRange, access: LevelAccess) {
     const bounds = boundsOf(range);
     // BEFORE super(), which registers the iterator: this may throw.
-    const entries = range.snapshot?.range(bounds) ?? map.range(bounds);
+    const entries = entriesOf(access, bounds, range.snapshot);
     super(database, range);
+    this.#access = access;
     this.#bounds = bounds;
+    this.#signal = range.signal ?? undefined;
     this.#entries = entries;
+    // The first read reports a failure, and there may never be one.
+    if (entries instanceof Promise) entries.catch(() => {});
   }
 
   protected async _next(): Promise<[Buffer, Buffer] | undefined> {
+    if (this.#entries instanceof Promise)
+      this.#entries = await abortable(this.#entries, this.#signal);
+    const entries = this.#entries;
+    await this.#access.yieldIfDue();
+    if (this.#signal?.aborted) throw abortError(this.#signal);
     if (this.#isOutside) return undefined;
-    const { done, value: entry } = this.#entries.next();
+    if (this.#target !== undefined) entries.seek(this.#target);
+    this.#target = undefined;
+    const { done, value: entry } = entries.next();
     return done ? undefined : [Buffer.from(entry[0], 'latin1'), entry[1]];
   }
 
   protected _seek(target: Buffer): void {
-    const key = keyOf(target);
-    this.#isOutside = !isWithin(key, this.#bounds);
-    this.#entries.seek(key);
+    this.#target = keyOf(target);
+    this.#isOutside = !isWithin(this.#target, this.#bounds);
   }
 }
 
-/** Its declared type lacks the options that the constructor needs. */
-const Snapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot;
+/**
+ * In a cluster, a transaction takes the range. It runs after the earlier writes of this thread and before
+ * the later ones, and does not block.
+ */
+function entriesOf(
+  { map, binding, needsSync }: LevelAccess,
+  bounds: Bounds,
+  snapshot: LevelSnapshot | undefined,
+): Entries | Promise<Entries> {
+  if (snapshot) return snapshot.range(bounds);
+  return needsSync ? binding.transact(() => map.range(bounds)) : map.range(bounds);
+}
 
-/** A range keeps its moment, so one in each direction is a snapshot. Every read seeks in them: O(log n). */
+/** Settles as `result` does, or rejects as soon as `signal` is aborted. */
+function abortable<T>(result: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return result;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(abortError(signal));
+    signal.addEventListener('abort', abort, { once: true });
+    result.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}
+
+/** abstract-level specifies this error, but does not export its class. */
+function abortError({ reason: cause }: AbortSignal): Error {
+  const error = new Error('Operation has been aborted', { cause });
+  return Object.assign(error, { name: 'AbortError', code: 'LEVEL_ABORTED' });
+}
+
+/** Its declared type lacks the options that the constructor needs. Older versions never construct it. */
+const Snapshot: new (options: object) => level.AbstractSnapshot = level.AbstractSnapshot ?? Object;
+
+/** A range is immutable, so one in each direction makes a snapshot. Every read seeks in them: O(log n). */
 export class LevelSnapshot extends Snapshot {
   readonly #up: Entries;
   readonly #down: Entries;
 
-  constructor(map: LevelMap, options: object) {
-    const [up, down] = transactSync(map, () => [map.range(), map.range({ reverse: true })]);
+  /** In a cluster this blocks for a round trip: a later answer could include writes that begin later. */
+  constructor({ map, binding }: LevelAccess, options: object) {
+    const [up, down] = binding.transactSync(() => [map.range(), map.range({ reverse: true })]);
     super(options);
     this.#up = up;
     this.#down = down;

@@ -1,6 +1,6 @@
 /** What all adapters need of the map that they are given. */
 import { inspect } from 'node:util';
-import { TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
+import { type ObjectBinding, TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
 
 export type AnyMap<K, V> = TangoMap<K, V> | TangoLogMap<K, V> | TangoSortedMap<K, V>;
 
@@ -22,22 +22,10 @@ export function checkSortedMap<K, V>(map: GivenSortedMap<K, V>): TangoSortedMap<
   throw invalid('map', map, 'the result of `await tango.sortedMap(name)`');
 }
 
-/** Runs `body` as a transaction in the log of `map`. */
-export function transact<K, V, T>(map: AnyMap<K, V>, body: () => T): Promise<T> {
+/** The connection between a map and its log. */
+export function bindingOf<K, V>(map: AnyMap<K, V>): ObjectBinding {
   // biome-ignore lint/complexity/useLiteralKeys: it is protected, and an adapter has no `tango` to ask
-  return map['transact'](body);
-}
-
-/** As transact; blocks. */
-export function transactSync<K, V, T>(map: AnyMap<K, V>, body: () => T): T {
-  // biome-ignore lint/complexity/useLiteralKeys: as above
-  return map['transactSync'](body);
-}
-
-/** Whether a change of `map` would become a part of a transaction that is running. */
-export function isInBody<K, V>(map: AnyMap<K, V>): boolean {
-  // biome-ignore lint/complexity/useLiteralKeys: as above
-  return map['isInBody'];
+  return map['adapterBinding'];
 }
 
 /** The nearest `ttlMs` that a map takes: packages also pass zero, fractions and Infinity. */

@@ -1,92 +1,110 @@
-/** What both session stores keep: JSON under the id of a session, for as long as its cookie is valid. */
+/** What both session stores hold: JSON under the id of a session, for as long as its cookie is valid. */
+import { checkMap, type GivenMap, ttlOf } from './maps.ts';
+import { checkOptions, type SessionStoreOptions } from './options.ts';
+import { PrefixedKeys } from './prefixed-keys.ts';
 
-import { type AnyMap, checkMap, type GivenMap, invalid, isInBody, ttlOf } from './maps.ts';
-import { Rounds } from './rounds.ts';
-
-export interface SessionStoreOptions {
-  /** How long a session whose cookie has no end is kept after it was saved or touched; default: a day. */
-  readonly ttlMs?: number | undefined;
+interface Cookie {
+  expires?: Date | string | null | undefined;
 }
 
 interface WebSession {
-  readonly cookie?: { expires?: Date | string | null | undefined };
+  readonly cookie?: Cookie;
 }
 
 const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
 
 export class WebSessions<Session extends WebSession> {
-  readonly #map: AnyMap<string, string>;
-  readonly #rounds: Rounds<{ readonly key: string; begin(): void }>;
+  readonly #keys: PrefixedKeys<string>;
   readonly #ttlMs: number;
 
-  constructor(map: GivenMap<string, string>, options: SessionStoreOptions = {}) {
-    this.#map = checkMap<string, string>(map);
-    this.#rounds = new Rounds(
-      () => isInBody(this.#map),
-      (calls) => {
-        for (const call of calls) call.begin();
-      },
-    );
-    if (typeof options !== 'object' || options === null) {
-      throw invalid('options', options, 'an object');
-    }
-    const { ttlMs = DAY_MS, ...others } = options;
-    const [unknown] = Object.keys(others);
-    if (unknown !== undefined) throw invalid('option', unknown, 'ttlMs');
-    if (typeof ttlMs !== 'number' || !(ttlMs > 0)) throw invalid('ttlMs', ttlMs, 'above 0');
-    this.#ttlMs = ttlMs;
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+  constructor(map: GivenMap<string, string>, options: SessionStoreOptions | undefined) {
+    const checkedMap = checkMap<string, string>(map);
+    const checked = checkOptions(options, ['ttlMs', 'prefix', 'stale']);
+    this.#keys = new PrefixedKeys(checkedMap, checked);
+    this.#ttlMs = checked.ttlMs;
   }
 
-  /** With all changes that were called for. */
-  get map(): AnyMap<string, string> {
-    this.#rounds.end();
-    return this.#map;
+  /** Resolves to a copy that the caller may change. */
+  get(id: string): Promise<Session | undefined> {
+    return this.#keys.read(() => this.#load(this.#keys.prefix + id));
   }
 
-  /** A copy that the caller may change. */
-  get(id: string): Session | undefined {
-    this.#rounds.end(id);
-    const json = this.#map.get(id);
-    if (json === undefined) return undefined;
-    const session: Session = JSON.parse(json);
-    if (!session.cookie?.expires) return session;
-    // After a touch the saved date may be past, and saving it again would end the session.
-    const endsAt = this.#map.expiresAt(id);
-    if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
-    return session;
+  /** Resolves to the sessions by their ids. */
+  all(): Promise<Record<string, Session>> {
+    const keys = this.#keys;
+    return keys.read(() => {
+      const all = keys.keys().map((key) => [key.slice(keys.prefix.length), this.#load(key)]);
+      return Object.fromEntries(all.filter(([, session]) => session !== undefined));
+    });
+  }
+
+  count(): Promise<number> {
+    // The map's `size` would include sessions that have expired but are not deleted yet.
+    return this.#keys.read(() => this.#keys.keys().length);
   }
 
   set(id: string, session: Session): Promise<void> {
     const json = JSON.stringify(session);
-    return this.#change(id, this.#endOf(session), (ttlMs) => this.#map.set(id, json, { ttlMs }));
+    const leftMs = this.#endOf(session) - Date.now();
+    if (leftMs <= 0) return this.destroy(id);
+    const { map, prefix } = this.#keys;
+    return this.#send(this.#keys.write(() => map.set(prefix + id, json, { ttlMs: ttlOf(leftMs) })));
   }
 
-  /** Writes no data: that would undo what another request has saved, or revive a destroyed session. */
+  /**
+   * Stores the session's cookie and renews its deadline. It keeps the stored data, so it neither undoes what
+   * another request has saved nor revives a destroyed session.
+   */
   touch(id: string, session: Session): Promise<void> {
+    const { map, prefix, needsSync } = this.#keys;
+    const key = prefix + id;
     const endsAt = this.#endOf(session);
-    this.#rounds.end(id);
-    if (isAsGood(this.#map.expiresAt(id) ?? 0, endsAt)) return Promise.resolve();
-    return this.#change(id, endsAt, (ttlMs) => this.#map.touch(id, ttlMs));
+    // The body may run later, after the caller has changed the cookie again.
+    const cookie: Cookie | undefined = session.cookie && JSON.parse(JSON.stringify(session.cookie));
+    const hasDeadline = (): boolean => isAsGood(map.expiresAt(key) ?? 0, endsAt);
+    if (!needsSync && hasDeadline() && hasSettings(this.#load(key), cookie))
+      return Promise.resolve();
+    const renew = (): void => {
+      const stored = this.#load(key);
+      if (stored === undefined) return;
+      const leftMs = endsAt - Date.now();
+      if (leftMs <= 0) map.deleteSync(key);
+      else if (!hasSettings(stored, cookie)) {
+        map.setSync(key, JSON.stringify({ ...stored, cookie }), { ttlMs: ttlOf(leftMs) });
+      } else if (!hasDeadline()) map.touchSync(key, ttlOf(leftMs));
+    };
+    return this.#send(this.#keys.update(key, renew));
   }
 
-  async destroy(id: string): Promise<void> {
-    await this.map.delete(id);
+  destroy(id: string): Promise<void> {
+    const { map, prefix } = this.#keys;
+    return this.#send(this.#keys.write(() => map.delete(prefix + id)));
   }
 
-  /** Calls `change` at the end of the round, or deletes the session if it has ended by then. */
-  #change(id: string, endsAt: number, change: (ttlMs: number) => Promise<unknown>): Promise<void> {
-    return new Promise((done, failed) => {
-      const begin = (): void => {
-        const leftMs = endsAt - Date.now();
-        try {
-          (leftMs <= 0 ? this.#map.delete(id) : change(ttlOf(leftMs))).then(() => done(), failed);
-        } catch (error) {
-          failed(error);
-        }
-      };
-      this.#rounds.add({ key: id, begin });
-    });
+  clear(): Promise<void> {
+    return this.#send(this.#keys.clear());
+  }
+
+  /**
+   * express-session sends the headers of a response without waiting for the store, and a browser follows a
+   * redirect as soon as it has them. So a change must not wait for this thread's event loop.
+   */
+  async #send(change: Promise<unknown>): Promise<void> {
+    this.#keys.binding.sendNow();
+    await change;
+  }
+
+  #load(key: string): Session | undefined {
+    const { map } = this.#keys;
+    const json = map.get(key);
+    if (json === undefined) return undefined;
+    const session: Session = JSON.parse(json);
+    if (!session.cookie?.expires) return session;
+    // After a touch the saved date may be past, and saving it again would end the session.
+    const endsAt = map.expiresAt(key);
+    if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
+    return session;
   }
 
   #endOf({ cookie }: Session): number {
@@ -97,7 +115,13 @@ export class WebSessions<Session extends WebSession> {
 }
 
 /** A cookie ends on a whole second, so the many requests of one page need only one touch. */
-function isAsGood(kept: number, wanted: number): boolean {
-  const isSameSecond = Math.floor(kept / 1000) === Math.floor(wanted / 1000);
+function isAsGood(stored: number, wanted: number): boolean {
+  const isSameSecond = Math.floor(stored / 1000) === Math.floor(wanted / 1000);
   return isSameSecond && wanted - Date.now() >= MINUTE_MS;
+}
+
+/** Whether the session's cookie equals `cookie` except for its expiry date, which the deadline holds. */
+function hasSettings(session: WebSession | undefined, cookie: Cookie | undefined): boolean {
+  const settings = (one?: Cookie): string => JSON.stringify({ ...one, expires: !!one?.expires });
+  return cookie === undefined || settings(session?.cookie) === settings(cookie);
 }

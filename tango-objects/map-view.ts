@@ -77,9 +77,9 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.indexes = this.newIndexes();
   }
 
-  /** @internal Whether a change would become a part of a transaction that is running. */
-  protected get isInBody(): boolean {
-    return this.#binding.isInBody();
+  /** @internal For adapters/, which are given a map but not its log. */
+  protected get adapterBinding(): ObjectBinding {
+    return this.#binding;
   }
 
   /** The value as it is read. Throws ERR_TYPE_MISMATCH if it was set without the codec. */

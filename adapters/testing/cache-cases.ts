@@ -4,7 +4,10 @@ import { createCache } from 'cache-manager';
 import { Keyv } from 'keyv';
 import { createKeyv, store as storeOfKeyv5 } from '../cache-manager.ts';
 import { store } from '../keyv.ts';
-import { type Cases, collect, HOUR_MS } from './contract.ts';
+import { type Cases, collect, HOUR_MS, letsEventLoopRun } from './contract.ts';
+
+const newKeyv5 = (options: object): ReturnType<typeof createKeyv> =>
+  Reflect.construct(createCache().stores[0].constructor, [options]);
 
 export const cacheCases: Cases = {
   async 'keyv: another thread reads every kind of value, serialized or not'({ sortedMaps }) {
@@ -82,12 +85,74 @@ export const cacheCases: Cases = {
     assert.deepEqual(codes, ['ERR_DROPPED']);
   },
 
-  async 'keyv, cache-manager: a store in the wrong place says where it belongs'({ sortedMaps }) {
+  async 'keyv, cache-manager: a store without a Keyv is refused'({ sortedMaps }) {
     const [map] = await sortedMaps();
-    const Keyv5 = createKeyv(map).constructor;
-    assert.throws(() => Reflect.construct(Keyv5, [store(map)]), /tangolog\/cache-manager/);
-    const cache = createCache({ stores: [storeOfKeyv5(map) as never] });
-    await assert.rejects(cache.set('a', 1), /createKeyv/);
+    const refusal = { code: 'ERR_UNSUPPORTED', message: /createKeyv/ };
+    for (const make of [store, storeOfKeyv5]) {
+      const cache = (ttl = 0) => createCache({ stores: [make(map) as never], ...(ttl && { ttl }) });
+      await assert.rejects(cache(HOUR_MS).set('a', 1), refusal);
+      await assert.rejects(
+        cache().wrap('a', () => 1),
+        refusal,
+      );
+    }
+    const cache = createCache({ stores: [store(map) as never], ttl: HOUR_MS });
+    await assert.rejects(cache.mset([{ key: 'a', value: 1 }]), refusal);
+    await assert.rejects(storeOfKeyv5(map).set('a', 1), refusal);
+    assert.equal(map.size, 0);
+  },
+
+  async 'keyv: version 5 can use the store as well, but not together with version 6'({
+    sortedMaps,
+  }) {
+    const [map] = await sortedMaps();
+    const [own, taken] = [store(map), store(map)];
+    const older = newKeyv5({ store: own });
+    await older.setMany([{ key: 'a', value: 1, ttl: HOUR_MS }]);
+    assert.equal(map.expiresAt(['keyv', 'keyv:a']), Date.now() + HOUR_MS);
+    assert.equal(await createKeyv(map).get('a'), 1);
+    assert.equal(await older.deleteMany(['a']), true);
+    assert.throws(() => new Keyv(own), { code: 'ERR_UNSUPPORTED' });
+    new Keyv(taken, { namespace: 'keyv' });
+    assert.ok(Reflect.get(taken, 'opts'));
+    assert.equal(taken.namespace, 'keyv');
+    assert.throws(() => newKeyv5({ store: taken }), { code: 'ERR_UNSUPPORTED' });
+  },
+
+  async 'keyv: a second Keyv cannot move a store to another namespace'({ sortedMaps }) {
+    const newKeyv6 = ((options: object) => new Keyv(options)) as unknown as typeof newKeyv5;
+    for (const [make, newKeyv] of [
+      [store, newKeyv6],
+      [store, newKeyv5],
+      [storeOfKeyv5, newKeyv5],
+    ] as const) {
+      for (const namespace of ['users', undefined]) {
+        const [map] = await sortedMaps();
+        const shared = make(map);
+        const first = newKeyv({ store: shared, namespace });
+        await first.set('1', 'a user');
+        const second = () => newKeyv({ store: shared, namespace: 'orders' });
+        assert.throws(second, { code: 'ERR_UNSUPPORTED', message: /once for each Keyv/ });
+        assert.equal(await first.get('1'), 'a user');
+        assert.equal(await newKeyv({ store: shared, namespace }).get('1'), 'a user');
+      }
+      const [map] = await sortedMaps();
+      const own = make(map);
+      own.on('error', assert.ifError);
+      const alone = newKeyv({ store: own, namespace: 'before' });
+      alone.namespace = 'after';
+      await alone.set('1', 'renamed');
+      assert.equal(await newKeyv({ store: make(map), namespace: 'after' }).get('1'), 'renamed');
+    }
+  },
+
+  async 'keyv: the event loop runs during a long iteration or a loop of reads'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const one = store(map);
+    await one.setMany(Array.from({ length: 50 }, (_, i) => ({ key: `${i}`, value: i })));
+    const entries = one.iterator!();
+    assert.ok(await letsEventLoopRun(() => entries.next()));
+    assert.ok(await letsEventLoopRun(() => one.get('1')));
   },
 
   async 'cache-manager: what one thread has computed serves others until it expires'({

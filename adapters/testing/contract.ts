@@ -32,3 +32,20 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   for await (const item of items) all.push(item);
   return all;
 }
+
+/** Whether an immediate runs while `step` is awaited repeatedly, with a millisecond of work in between. */
+export async function letsEventLoopRun(step: () => Promise<unknown>): Promise<boolean> {
+  await step();
+  let hasRun = false;
+  setImmediate(() => (hasRun = true));
+  for (let i = 0; i < 20 && !hasRun; i++) {
+    work(1);
+    await step();
+  }
+  return hasRun;
+}
+
+/** Keeps the thread busy. */
+export function work(ms: number): void {
+  for (const end = performance.now() + ms; performance.now() < end; );
+}

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
+import { promisify } from 'node:util';
+import { Keyv } from 'keyv';
 import { TangoError } from '../../index.ts';
 import { TangoLevel } from '../abstract-level.ts';
 import * as cacheManager from '../cache-manager.ts';
@@ -10,31 +12,33 @@ import * as expressSession from '../express-session.ts';
 import * as fastifyLimit from '../fastify-rate-limit.ts';
 import * as fastifySession from '../fastify-session.ts';
 import * as keyv from '../keyv.ts';
-import type { Cases } from './contract.ts';
+import { type Cases, HOUR_MS } from './contract.ts';
 
 const require = createRequire(import.meta.url);
 const about = require('tangolog/package.json');
-const PEERS = Object.keys(about.peerDependencies);
+const PEERS = Object.keys(about.peerDependenciesMeta);
+
+type Factory = (map: never, options?: never) => unknown;
 
 const OF_ANY_MAP = [expressLimit, expressSession, fastifyLimit, fastifySession].map(
-  ({ store }) => store,
+  ({ store }): Factory => store,
 );
-const OF_SORTED_MAPS = [
+const OF_SORTED_MAPS: Factory[] = [
   keyv.store,
   cacheManager.store,
   cacheManager.createKeyv,
-  (map: never) => new TangoLevel(map),
+  (map, options) => new TangoLevel(map, options),
 ];
 
 const isRefusal = (error: unknown): boolean =>
   error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
 
 export const entryCases: Cases = {
-  async 'each peer is optional, in any version, and has a subpath for import and require'() {
+  async 'each peer is optional, without a version range, and has a subpath for import and require'() {
     assert.equal(PEERS.length, 7);
+    // npm refuses to install beside a version outside a range, even if that adapter is never imported.
+    assert.equal(about.peerDependencies, undefined);
     for (const peer of PEERS) {
-      // npm refuses to install beside a version outside the range, even of an optional peer.
-      assert.equal(about.peerDependencies[peer], '*');
       assert.deepEqual(about.peerDependenciesMeta[peer], { optional: true });
       const subpath = `tangolog/${peer.replace('@fastify/', 'fastify-')}`;
       const imported = await import(subpath);
@@ -72,6 +76,39 @@ export const entryCases: Cases = {
     for (const make of OF_ANY_MAP)
       assert.throws(() => make(Promise.resolve(map) as never), /await tango/);
     for (const make of OF_SORTED_MAPS) assert.throws(() => make(map as never), /sortedMap/);
+  },
+
+  async 'entries in the layout of earlier releases are found'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const session = { cookie: { originalMaxAge: null }, user: 'ann' };
+    await map.set('id', JSON.stringify(session), { ttlMs: HOUR_MS });
+    await map.set('10.0.0.1', 4, { ttlMs: HOUR_MS });
+    await map.set('global|10.0.0.1', 6, { ttlMs: HOUR_MS });
+    await map.set(['users', 'a'], '{"value":1}');
+    await map.set(['keyv', 'keyv:a'], '{"value":2}');
+    await map.set('level', Buffer.from('value'));
+    for (const sessions of [expressSession.store(map), fastifySession.store(map)]) {
+      assert.deepEqual(await promisify(sessions.get).call(sessions, 'id'), session);
+    }
+    assert.equal((await expressLimit.store(map).increment('10.0.0.1')).totalHits, 5);
+    const hits = new (fastifyLimit.store(map))({});
+    const state = await new Promise((done) => {
+      hits.incr('10.0.0.1', (_error, result) => done(result), HOUR_MS, 9);
+    });
+    assert.deepEqual(state, { current: 7, ttl: HOUR_MS });
+    assert.equal(await new Keyv(keyv.store(map), { namespace: 'users' }).get('a'), 1);
+    assert.equal(await cacheManager.createKeyv(map).get('a'), 2);
+    assert.equal(await new TangoLevel(map).get('level'), 'value');
+  },
+
+  async 'a bad prefix or stale option is refused'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const refuses = (make: Factory, options: object): void =>
+      assert.throws(() => make(map as never, options as never), isRefusal);
+    for (const make of [...OF_ANY_MAP, ...OF_SORTED_MAPS]) refuses(make, { stale: 'yes' });
+    for (const make of OF_ANY_MAP) refuses(make, { prefix: 5 });
+    for (const make of [...OF_ANY_MAP, keyv.store, cacheManager.store])
+      refuses(make, { prefx: 'a' });
   },
 
   async 'bad options of a session store are refused'({ maps }) {

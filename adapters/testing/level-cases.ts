@@ -1,7 +1,7 @@
 /** What the suite of abstract-level cannot see: several threads, the log, and failures. */
 import assert from 'node:assert/strict';
 import { TangoLevel } from '../abstract-level.ts';
-import type { Cases } from './contract.ts';
+import { type Cases, letsEventLoopRun } from './contract.ts';
 
 const put = (key: string) => ({ type: 'put', key, value: key }) as const;
 
@@ -22,6 +22,8 @@ export const levelCases: Cases = {
     const [one, other] = (await sortedMaps()).map((map) => new TangoLevel(map));
     await one.batch(['a', 'b', 'c'].map(put));
     const keys = one.keys();
+    // Over etcd the moment is fixed only once the cluster has answered.
+    if (!one.supports.implicitSnapshots) await keys.next().then(() => keys.seek('a'));
     await other.clear();
     assert.equal(await one.get('b'), undefined);
     assert.deepEqual(await keys.nextv(9), ['a', 'b', 'c']);
@@ -53,6 +55,24 @@ export const levelCases: Cases = {
     assert.deepEqual(await one.getMany(['a', 'b'], { snapshot }), ['a', undefined]);
     await one.clear({ snapshot, limit: 3 });
     assert.deepEqual(await other.keys().all(), ['b', 'e']);
+  },
+
+  async 'level: the event loop runs during a scan or a loop of reads'({ sortedMaps }) {
+    const database = new TangoLevel((await sortedMaps())[0]);
+    await database.batch(Array.from({ length: 50 }, (_, i) => put(`${i}`)));
+    const [entries, keys] = [database.iterator(), database.keys()];
+    for (const step of [() => entries.next(), () => keys.nextv(1), () => database.get('1')]) {
+      assert.ok(await letsEventLoopRun(step));
+    }
+  },
+
+  async 'level: a signal aborts all() in progress'({ sortedMaps }) {
+    const database = new TangoLevel((await sortedMaps())[0]);
+    await database.batch(['a', 'b'].map(put));
+    const controller = new AbortController();
+    const all = database.values({ signal: controller.signal }).all();
+    controller.abort();
+    await assert.rejects(all, { name: 'AbortError', code: 'LEVEL_ABORTED' });
   },
 
   async 'level: a batch that fails changes nothing'({ sortedMaps }) {

@@ -57,29 +57,54 @@ export const limitCases: Cases = {
     assert.deepEqual([...views[0].keys()], ['a']);
   },
 
-  async 'express-rate-limit: calls of one round share an entry, in order, and a bad key fails alone'({
-    tango,
+  async 'express-rate-limit: calls that are not awaited keep their order, and a bad key fails alone'({
     maps,
   }) {
-    const [map] = await maps();
-    const one = hourly(map);
-    const tail = tango.log.tailSync();
+    const one = hourly((await maps())[0]);
     const calls = [one.increment('a'), one.increment('a'), one.resetKey('a'), one.increment('a')];
     const refused = assert.rejects(one.increment('x'.repeat(2 ** 17)), {
       code: 'ERR_INVALID_ARGUMENT',
     });
-    const after = one.get('a');
-    const counts = (await Promise.all([...calls, after])).map((hits) => hits?.totalHits);
-    assert.deepEqual(counts, [1, 2, undefined, 1, 1]);
+    const after = [one.get('a'), one.increment('a'), one.resetAll(), one.increment('a')];
+    const counts = (await Promise.all([...calls, ...after])).map((hits) => hits?.totalHits);
+    assert.deepEqual(counts, [1, 2, undefined, 1, 1, 2, undefined, 1]);
     await refused;
-    let commits = 0;
-    for await (const _ of tango.changes({
-      from: tail,
-      to: tango.log.tailSync(),
-      objects: [map.name],
-    }))
-      commits++;
-    assert.equal(commits, 1);
+  },
+
+  async 'express-rate-limit: stores with different prefixes share a map'({ maps }) {
+    const [map] = await maps();
+    const [login, api] = ['login:', 'api:'].map((prefix) => store(map, { prefix }));
+    assert.notEqual(login.prefix, api.prefix);
+    for (const one of [login, login, api]) await one.increment('ann');
+    assert.deepEqual(Object.fromEntries(map), { 'login:ann': 2, 'api:ann': 1 });
+    await login.resetAll();
+    assert.deepEqual([await login.get('ann'), (await api.get('ann'))?.totalHits], [undefined, 1]);
+  },
+
+  async 'express-rate-limit, fastify-rate-limit: different keys never share a count'({ maps }) {
+    const [map] = await maps();
+    const ofFastify = new (fastifyStore(map, { prefix: 'f:' }))({});
+    const hits = [
+      (key: unknown) => store(map).increment(key as string),
+      (key: unknown) =>
+        new Promise((resolve, reject) => {
+          ofFastify.incr(
+            key as string,
+            (error) => (error ? reject(error) : resolve(0)),
+            HOUR_MS,
+            9,
+          );
+        }),
+    ];
+    const usable = [7, undefined, ['a', 1], new URL('a:b'), Buffer.of(200), Buffer.of(201)];
+    for (const hit of hits) {
+      for (const key of [{ user: 1 }, [{}], new Map(), Object.create(null), Symbol(), () => {}]) {
+        await assert.rejects(hit(key), { code: 'ERR_INVALID_ARGUMENT' });
+      }
+      for (const key of usable) await hit(key);
+    }
+    const keys = ['7', 'undefined', 'a,1', 'a:b', 'c8', 'c9'];
+    assert.deepEqual([...map.keys()], [...keys, ...keys.map((key) => `f:global|${key}`)]);
   },
 
   async 'express-rate-limit: one key is reset, or all'({ maps }) {
@@ -130,6 +155,38 @@ export const limitCases: Cases = {
       for (const url of urls.reverse()) app.get(url, { config: { rateLimit: {} } }, async () => '');
     });
     assert.match(await ask('/a', '/a', '/b', '/b', '/'), /^200.*429.*200.*429.*200/);
+  },
+
+  async 'fastify-rate-limit: the routes of a group count together'({ maps, pass }) {
+    const ask = await limited(await maps(), {}, addGroups);
+    assert.match(await ask('/a', '/b', '/a', '/b', '/c'), /^200.*200.*200.*429.*200/);
+    pass(HOUR_MS);
+    assert.equal(await ask('/b'), '200 for 1 h');
+  },
+
+  async 'fastify-rate-limit: a group takes over the counts that were stored per route'({ maps }) {
+    const views = await maps();
+    await views[0].set('GET /a #1|127.0.0.1codes', 1, { ttlMs: HOUR_MS / 4 });
+    await views[0].set('GET /b #1|127.0.0.1codes', 1, { ttlMs: HOUR_MS / 2 });
+    const ask = await limited(views, {}, addGroups);
+    assert.equal(await ask('/a', '/b'), '200 for 0.5 h, 429 for 0.5 h');
+  },
+
+  async 'fastify-rate-limit: max and timeWindow hold when they equal other options'({
+    maps,
+    pass,
+  }) {
+    for (const max of [2, async () => 2]) {
+      const ask = await limited(await maps(), { max, ban: 2, continueExceeding: true });
+      await ask('/');
+      pass(HOUR_MS / 2);
+      assert.equal(await ask('/', '/'), '200 for 0.5 h, 429 for 1 h');
+    }
+  },
+
+  async 'fastify-rate-limit: timeWindow may be a function'({ maps }) {
+    const ask = await limited(await maps(), { ban: 1, timeWindow: async () => 2 * HOUR_MS });
+    assert.equal(await ask('/', '/'), '200 for 2 h, 429 for 2 h');
   },
 
   async 'fastify-rate-limit: a bad window fails alone, and a fraction is rounded up'({ maps }) {
@@ -192,6 +249,12 @@ export const limitCases: Cases = {
     assert.match(await (await limited([map], { skipOnError: true }))('/'), /^200/);
   },
 };
+
+function addGroups(app: FastifyInstance): void {
+  for (const [url, groupId] of Object.entries({ '/a': 'codes', '/b': 'codes', '/c': 'others' })) {
+    app.get(url, { config: { rateLimit: { max: 3, groupId } } }, async () => '');
+  }
+}
 
 function hourly(map: Parameters<typeof store>[0]): ReturnType<typeof store> {
   const made = store(map);

@@ -11,7 +11,6 @@ import fastify from 'fastify';
 import type { TangoMap } from '../../index.ts';
 import { type SessionStoreOptions, store } from '../express-session.ts';
 import { store as fastifyStore } from '../fastify-session.ts';
-import { transact } from '../maps.ts';
 import { type Cases, HOUR_MS, type Setting, serve } from './contract.ts';
 
 type Action = 'count' | 'look' | 'save' | 'reload' | 'regenerate' | 'destroy';
@@ -73,6 +72,57 @@ export const sessionCases: Cases = {
     assert.equal(await one.get('a'), undefined);
   },
 
+  async 'express-session: a change to the cookie alone holds for later requests'({ maps }) {
+    const views = await maps();
+    const app = express();
+    for (const [i, map] of views.entries()) {
+      const options = { ...OPTIONS, resave: false, saveUninitialized: true, store: store(map) };
+      app.get(`/${i}`, expressSession(options), ({ query, session }, response) => {
+        if (query.set) Object.assign(session.cookie, JSON.parse(String(query.set)));
+        response.json([session.cookie.originalMaxAge, session.cookie.httpOnly]);
+      });
+    }
+    using server = await serve(app);
+    const [cookie] = (await fetch(`${server.url}/0`)).headers.get('set-cookie')!.split(';');
+    const ask = async (path: string) =>
+      (await fetch(server.url + path, { headers: { cookie } })).json();
+    for (const [change, seen, ttlMs] of [
+      [{ maxAge: 720 * HOUR_MS }, [720 * HOUR_MS, true], 720 * HOUR_MS],
+      [{ httpOnly: false }, [720 * HOUR_MS, false], 720 * HOUR_MS],
+      [{ expires: null }, [null, false], 24 * HOUR_MS],
+    ] as const) {
+      await ask(`/0?set=${JSON.stringify(change)}`);
+      assert.deepEqual(await ask('/1'), seen);
+      assert.equal(views[1].expiresAt([...views[1].keys()][0]), Date.now() + ttlMs);
+    }
+  },
+
+  async 'express-session: a touch that changes the cookie keeps the stored data'({ maps }) {
+    const [one, other] = (await maps()).map((map) => promised(map));
+    const cookie = { originalMaxAge: null, expires: null, secure: true };
+    await one.set('a', sessionOf('new'));
+    await other.touch('a', { ...sessionOf('old'), cookie });
+    assert.deepEqual(await one.get('a'), { cookie, user: 'new' });
+    await other.touch('absent', { cookie });
+    assert.equal(await one.length(), 1);
+  },
+
+  async 'express-session, fastify-session: stores with different prefixes share a map'({ maps }) {
+    const [map] = await maps();
+    const [shop, admin] = ['shop:', 'admin:'].map((prefix) => promised(map, { prefix }));
+    await shop.set('a', sessionOf('ann'));
+    await admin.set('a', sessionOf('bob'));
+    await admin.touch('a', sessionOf('bob', HOUR_MS));
+    assert.equal(map.expiresAt('admin:a'), Date.now() + HOUR_MS);
+    assert.deepEqual([await shop.all(), await shop.length()], [{ a: sessionOf('ann') }, 1]);
+    const ofFastify = fastifyStore(map, { prefix: 'shop:' });
+    assert.deepEqual(await promisify(ofFastify.get)('a'), sessionOf('ann'));
+    await shop.clear();
+    assert.deepEqual([...map.keys()], ['admin:a']);
+    await admin.destroy('a');
+    assert.equal(map.size, 0);
+  },
+
   async 'express-session: calls that are not awaited keep their order'({ maps }) {
     const sessions = promised((await maps())[0]);
     const ann = sessionOf('ann');
@@ -87,6 +137,7 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: a transaction that fails takes back its own calls, and no others'({
+    tango,
     maps,
   }) {
     const [map] = await maps();
@@ -96,7 +147,7 @@ export const sessionCases: Cases = {
       calls.push(sessions.destroy('b'), sessions.set('c', sessionOf('cy')));
       throw new RangeError('taken back');
     };
-    await assert.rejects(transact(map, body), RangeError);
+    await assert.rejects(tango.transact(body), RangeError);
     await Promise.all(calls);
     assert.deepEqual([...map.keys()], ['a']);
   },
@@ -214,12 +265,12 @@ async function checkLife(
   }
 }
 
-function sessionOf(user: unknown, leftMs?: number): SessionData & { user: unknown } {
+export function sessionOf(user: unknown, leftMs?: number): SessionData & { user: unknown } {
   const expires = leftMs === undefined ? null : new Date(Date.now() + leftMs);
   return { cookie: { originalMaxAge: null, expires }, user };
 }
 
-function promised(map: TangoMap, options?: SessionStoreOptions) {
+export function promised(map: Parameters<typeof store>[0], options?: SessionStoreOptions) {
   const made = store(map, options);
   return {
     get: promisify(made.get.bind(made)),

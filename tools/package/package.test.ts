@@ -95,7 +95,7 @@ packed('holds every file that one of its files imports, and no tests', () => {
     for (const { specifier } of importsOf(readFileSync(join(installed, path), 'utf8'))) {
       const target = posix.join(posix.dirname(path), specifier);
       const name = /^(?:node:)?((?:@[^/]+\/)?[^/]*)/.exec(specifier)?.[1] ?? '';
-      const isPeer = path.startsWith('dist/adapters/') && name in peerDependencies;
+      const isPeer = path.startsWith('dist/adapters/') && name in peerDependenciesMeta;
       const isThere = specifier.startsWith('.')
         ? known.has(target)
         : name in dependencies || isPeer || builtinModules.includes(name);
@@ -112,7 +112,8 @@ packed('holds every file that one of its files imports, and no tests', () => {
 packed('makes npm install none of the packages that it has adapters for', () => {
   const isInstalled = (name: string): boolean =>
     name in dependencies || !peerDependenciesMeta[name]?.optional;
-  assert.equal(Object.keys(peerDependencies).filter(isInstalled), []);
+  const peers = Object.keys({ ...peerDependencies, ...peerDependenciesMeta });
+  assert.equal(peers.filter(isInstalled), []);
 });
 
 packed('is imported', async () => {

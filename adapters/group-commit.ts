@@ -1,0 +1,77 @@
+/**
+ * Runs small transactions without delaying any of them. Each call hands its transaction to the log at once.
+ * If that transaction has to queue behind earlier calls, as it often does in a cluster, later calls join it
+ * until its body starts.
+ */
+import { type ObjectBinding, TangoError } from '../index.ts';
+
+/** Limits the size of a group, which has to fit in one transaction. */
+const CHARACTERS_MAX = 4096;
+const CHARACTERS_PER_CALL = 16;
+
+interface Call {
+  readonly body: () => unknown;
+  resolve(result: unknown): void;
+  reject(error: unknown): void;
+}
+
+interface Group {
+  readonly calls: Call[];
+  characters: number;
+}
+
+export class GroupCommit {
+  readonly #binding: ObjectBinding;
+  /** The queued group that calls can still join. */
+  #open: Group | undefined;
+
+  constructor(binding: ObjectBinding) {
+    this.#binding = binding;
+  }
+
+  /** Runs `body` atomically, and resolves to its result. `body` changes only `key`, and may run again. */
+  run<T>(key: string, body: () => T): Promise<T> {
+    // A call within the application's transaction is part of that transaction.
+    if (this.#binding.isInBody()) return new Promise((resolve) => resolve(body()));
+    return new Promise((resolve, reject) => {
+      const call = { body, resolve, reject };
+      const characters = CHARACTERS_PER_CALL + key.length;
+      if (this.#open !== undefined && this.#open.characters + characters <= CHARACTERS_MAX) {
+        this.#open.calls.push(call);
+        this.#open.characters += characters;
+      } else {
+        this.#open = { calls: [call], characters };
+        void this.#commit(this.#open);
+      }
+    });
+  }
+
+  /** Call this BEFORE any other change to the map, so that later calls cannot overtake that change. */
+  closeGroup(): void {
+    this.#open = undefined;
+  }
+
+  async #commit(group: Group): Promise<void> {
+    const { calls } = group;
+    let hasThrown = false;
+    try {
+      const results = await this.#binding.transact(() => {
+        if (this.#open === group) this.closeGroup();
+        hasThrown = true;
+        const all = calls.map(({ body }) => body());
+        hasThrown = false;
+        return all;
+      });
+      for (let i = 0; i < calls.length; i++) calls[i].resolve(results[i]);
+    } catch (error) {
+      if (this.#open === group) this.closeGroup();
+      // In these two cases nothing was changed, and one bad call must not fail the others.
+      const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
+      const retries = calls.length > 1 && (hasThrown || isTooLarge);
+      for (const call of calls) {
+        if (retries) void this.#commit({ calls: [call], characters: 0 });
+        else call.reject(error);
+      }
+    }
+  }
+}

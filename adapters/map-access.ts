@@ -1,0 +1,85 @@
+/**
+ * How a store reads and writes its map. Reads are linearizable wherever the log lives: within one process
+ * every read of a map is, and in a cluster a read first waits for one round trip to etcd.
+ */
+import type { ObjectBinding } from '../index.ts';
+import { type AnyMap, bindingOf } from './maps.ts';
+
+const ignore = (): void => {};
+const RESOLVED = Promise.resolve();
+
+export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
+  readonly map: M;
+  readonly binding: ObjectBinding;
+  readonly #stale: boolean;
+  /** In a cluster, a change becomes visible to its own thread only after etcd has acknowledged it. */
+  #lastWrite: Promise<void> = RESOLVED;
+  /** The round trip in progress, and the round trip that will follow it. */
+  #currentSync: Promise<unknown> | undefined;
+  #nextSync: Promise<unknown> | undefined;
+
+  /** `stale`: reads do not wait for the cluster. */
+  constructor(map: M, stale: boolean) {
+    this.map = map;
+    this.binding = bindingOf(map);
+    this.#stale = stale;
+  }
+
+  get isClustered(): boolean {
+    return this.binding.syncCluster !== undefined;
+  }
+
+  /** Whether a read has to ask the cluster first. */
+  get needsSync(): boolean {
+    return this.isClustered && !this.#stale;
+  }
+
+  /** Resolves to the result of `read`. Without needsSync, `read` is called synchronously. */
+  read<T>(read: () => T | Promise<T>): Promise<T> {
+    return this.#stale ? this.readNow(read) : this.readLatest(read);
+  }
+
+  /** Like read(), but linearizable even with `stale`. */
+  readLatest<T>(read: () => T | Promise<T>): Promise<T> {
+    // A running transaction validates its own reads, and cannot wait.
+    if (!this.isClustered || this.binding.isInBody()) return this.readNow(read);
+    return Promise.all([this.#sync(), this.#lastWrite]).then(read);
+  }
+
+  /** Like read(), but blocks the thread for the round trip. */
+  readSync<T>(read: () => T): T {
+    return this.needsSync ? this.binding.transactSync(read) : read();
+  }
+
+  /** Returns `write`. Reads that start later see its effect, even if the caller does not await it. */
+  track<T>(write: Promise<T>): Promise<T> {
+    if (this.isClustered) this.#lastWrite = write.then(ignore, ignore);
+    return write;
+  }
+
+  /** Await this between the steps of a long scan, so that timers and I/O can run. */
+  yieldIfDue(): Promise<void> {
+    return this.binding.inTurns(RESOLVED);
+  }
+
+  /** Calls `read` synchronously, without asking a cluster. */
+  readNow<T>(read: () => T | Promise<T>): Promise<T> {
+    return this.binding.inTurns(new Promise<T>((resolve) => resolve(read())));
+  }
+
+  /** A round trip that is already in progress may predate the read, so waiting reads share the next one. */
+  #sync(): Promise<unknown> {
+    if (this.#nextSync !== undefined) return this.#nextSync;
+    if (this.#currentSync === undefined) return this.#startSync();
+    this.#nextSync = this.#currentSync.then(this.#startSync, this.#startSync);
+    return this.#nextSync;
+  }
+
+  readonly #startSync = (): Promise<unknown> => {
+    this.#nextSync = undefined;
+    this.#currentSync = this.binding.syncCluster!().finally(() => {
+      this.#currentSync = undefined;
+    });
+    return this.#currentSync;
+  };
+}

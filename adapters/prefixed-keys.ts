@@ -1,0 +1,39 @@
+/** The part of a map that belongs to one session store or limit store: the keys with its prefix. */
+import { GroupCommit } from './group-commit.ts';
+import { MapAccess } from './map-access.ts';
+import type { AnyMap } from './maps.ts';
+
+export class PrefixedKeys<V> extends MapAccess<string, V> {
+  readonly prefix: string;
+  readonly #commits: GroupCommit;
+
+  constructor(map: AnyMap<string, V>, { prefix, stale }: { prefix: string; stale: boolean }) {
+    super(map, stale);
+    this.prefix = prefix;
+    this.#commits = new GroupCommit(this.binding);
+  }
+
+  /** The keys that the view holds now, including their prefix. */
+  keys(): string[] {
+    const keys = Array.from(this.map.keys());
+    return keys.filter((key) => typeof key === 'string' && key.startsWith(this.prefix));
+  }
+
+  /** Starts a change that depends on no read. */
+  write<T>(change: () => Promise<T>): Promise<T> {
+    this.#commits.closeGroup();
+    return this.track(change());
+  }
+
+  /** Runs `body` atomically, in order with the other changes. `body` changes only `key`. */
+  update<T>(key: string, body: () => T): Promise<T> {
+    return this.track(this.#commits.run(key, body));
+  }
+
+  /** Deletes every key with the prefix. */
+  async clear(): Promise<void> {
+    if (this.prefix === '') return this.write(() => this.map.clear());
+    const deleteAll = () => Promise.all(this.keys().map((key) => this.map.delete(key)));
+    await this.write(() => this.readLatest(deleteAll));
+  }
+}

@@ -1,0 +1,80 @@
+/** When the writes of the adapters take effect: before the event loop turns, at close(), on the disk. */
+import assert from 'node:assert/strict';
+import { suite } from 'uvu';
+import { attach, open } from '../../index.ts';
+import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
+import { TangoLevel } from '../abstract-level.ts';
+import { store as limitStore } from '../express-rate-limit.ts';
+import { HOUR_MS, work } from './contract.ts';
+import { PLACES } from './places.ts';
+import { promised, sessionOf } from './session-cases.ts';
+
+const writes = suite('the writes of adapters');
+const ON_DISK = PLACES.filter(({ name }) => name.endsWith('on disk'));
+
+for (const place of IS_LONG ? PLACES : ON_DISK) {
+  writes(`other threads see a session as soon as the store is called: ${place.name}`, async () => {
+    using prepared = place.prepare();
+    await using tango = await open(prepared.options);
+    await using other = await attach(tango.handle);
+    const [sessions, seen] = [promised(await tango.map('sessions')), await other.map('sessions')];
+    await sessions.get('a');
+    // After this much work in one turn, the library postpones plain changes to the next turn.
+    work(5);
+    const calls = [sessions.set('a', sessionOf('ann'))];
+    assert.equal(seen.has('a'), true);
+    calls.push(sessions.touch('a', sessionOf('ann', HOUR_MS)));
+    assert.ok(seen.expiresAt('a')! <= Date.now() + HOUR_MS);
+    calls.push(sessions.destroy('a'));
+    assert.equal(seen.has('a'), false);
+    await Promise.all(calls);
+  });
+}
+
+for (const place of someOf(ON_DISK, 1)) {
+  writes(`close() completes the writes that were called before it: ${place.name}`, async () => {
+    using prepared = place.prepare();
+    const tango = await open(prepared.options);
+    const hits = limitStore(await tango.map('hits'));
+    const sessions = promised(await tango.map('sessions'));
+    await sessions.set('old', sessionOf('ann'));
+    await Promise.all([
+      ...[hits.increment('a'), hits.increment('a'), hits.decrement('a')],
+      ...[sessions.set('new', sessionOf('bob')), sessions.destroy('old')],
+      tango.close(),
+    ]);
+    await assert.rejects(hits.increment('a'), { code: 'ERR_CLOSED' });
+    await assert.rejects(sessions.set('late', sessionOf('cy')), { code: 'ERR_CLOSED' });
+    await using again = await open(prepared.options);
+    assert.equal((await again.map('hits')).get('a'), 1);
+    assert.deepEqual([...(await again.map('sessions')).keys()], ['new']);
+  });
+
+  writes(`level: sync waits for the disk in a map that does not: ${place.name}`, async () => {
+    using prepared = place.prepare();
+    await using tango = await open(prepared.options);
+    const database = new TangoLevel(await tango.sortedMap('level', { durability: 'later' }));
+    const sync = { sync: true } as object;
+    for (const write of [
+      () => database.put('a', '1', sync),
+      () => database.del('a', sync),
+      () => database.batch([{ type: 'put', key: 'b', value: '2' }], sync),
+      () => database.batch().put('c', '3').write(sync),
+      () => database.sublevel('sub').put('d', '4', sync),
+      () => database.clear({ lt: 'c', ...sync }),
+      () => database.clear({ snapshot: database.snapshot(), ...sync }),
+    ]) {
+      await database.put('not synced', '0');
+      await write();
+      assert.equal(tango.stats().disk?.behind, 0, String(write));
+    }
+    assert.equal(database.supports.permanence, true);
+  });
+}
+
+writes('level: a database in memory does not claim permanence', async () => {
+  await using tango = await open();
+  assert.equal(new TangoLevel(await tango.sortedMap('level')).supports.permanence, false);
+});
+
+writes.run();
