@@ -26,7 +26,7 @@ async function run(place: Place, ...args: string[]): Promise<string> {
 for (const place of PLACES) {
   ifAsked(`abstract-level: ${place.name}`, async () => {
     const output = await run(place, 'abstract-level.js');
-    assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '5126');
+    assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '5162');
   });
 
   ifAsked(`@fastify/rate-limit: ${place.name}`, async () => {
@@ -42,7 +42,7 @@ for (const place of PLACES) {
     // Some of its tests have to read an entry within 100 ms, which a busy disk may not allow.
     const flags = ['--reporter=json', '--retry=5', '--testTimeout=60000'];
     const output = await run(place, 'node_modules/vitest/vitest.mjs', 'run', ...flags);
-    assert.is(JSON.parse(output).numPassedTests, 42);
+    assert.is(JSON.parse(output).numPassedTests, 2 * 42);
   });
 }
 

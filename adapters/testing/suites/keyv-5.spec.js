@@ -7,11 +7,15 @@ import * as vitest from 'vitest';
 // Vitest would transform files that are imported from outside node_modules.
 const require = createRequire(import.meta.url);
 const { open } = require('../../../dist/index.js');
-const { store } = require('../../../dist/adapters/cache-manager.js');
+const adapters = ['cache-manager', 'keyv'].map((name) =>
+  require(`../../../dist/adapters/${name}.js`),
+);
 
 const tango = await open(JSON.parse(process.env.OPEN));
 const map = await tango.sortedMap('cache');
 
-suite(vitest, Keyv, () => store(map));
-keyvIteratorTests(vitest, Keyv, () => store(map));
+for (const { store } of adapters) {
+  suite(vitest, Keyv, () => store(map));
+  keyvIteratorTests(vitest, Keyv, () => store(map));
+}
 vitest.afterAll(() => tango.close());
