@@ -30,6 +30,11 @@ export abstract class CacheStore extends EventEmitter {
   #namespace: string | undefined;
   /** The value that the last assignment replaced, until `opts` is read or the current task ends. */
   #replaced: { readonly namespace: string | undefined } | undefined;
+  /**
+   * Empty unless instances of Keyv 4 or 5 with different namespaces share this store. These versions start
+   * each key with its namespace, which tells the store where the key belongs.
+   */
+  #sharedBy: readonly string[] = [];
   /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
   protected hasNamespace = false;
   /** How many instances of Keyv 4 or 5 use this store. */
@@ -46,9 +51,10 @@ export abstract class CacheStore extends EventEmitter {
     return this.#namespace;
   }
 
-  /** Throws ERR_UNSUPPORTED if the change would also move another Keyv to the new namespace. */
+  /** Throws ERR_UNSUPPORTED if the change would also move another Keyv 6 to the new namespace. */
   set namespace(namespace: string | undefined) {
-    if (this.keyvs() > 1 && namespace !== this.#namespace) throw sharedStore();
+    const isShared = this.olderKeyvs === 0 && this.keyvs() > 1;
+    if (isShared && namespace !== this.#namespace) throw sharedStore();
     this.#replaced = { namespace: this.#namespace };
     void Promise.resolve().then(() => (this.#replaced = undefined));
     this.#namespace = namespace;
@@ -64,7 +70,10 @@ export abstract class CacheStore extends EventEmitter {
     // Without a further listener, the assignment came from a Keyv 6 and this read from the program.
     if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= others))
       return this.#opts;
-    if (hasKeyv6 || (others > 0 && replaced.namespace !== this.#namespace)) {
+    const namespaces = [...new Set([...this.#sharedBy, replaced.namespace, this.#namespace])];
+    const isShared = others > 0 && namespaces.length > 1;
+    if (!hasKeyv6 && isShared && areUnambiguous(namespaces)) this.#sharedBy = namespaces;
+    else if (hasKeyv6 || isShared) {
       this.#namespace = replaced.namespace;
       throw sharedStore();
     }
@@ -97,6 +106,8 @@ export abstract class CacheStore extends EventEmitter {
   }
 
   async clear(): Promise<void> {
+    // Keyv does not say which namespace is meant.
+    if (this.#sharedBy.length > 0) throw sharedStore();
     await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
@@ -128,12 +139,22 @@ export abstract class CacheStore extends EventEmitter {
   }
 
   #keyOf(key: string): CacheKey {
-    return [this.#namespace ?? '', key];
+    if (this.#sharedBy.length === 0) return [this.#namespace ?? '', key];
+    const namespace = this.#sharedBy.find((one) => key.startsWith(`${one}:`));
+    if (namespace === undefined) throw sharedStore();
+    return [namespace, key];
   }
 
   #range(): { prefix: [string] } {
     return { prefix: [this.#namespace ?? ''] };
   }
+}
+
+/** Whether each key that starts with one of these namespaces starts with no other. */
+function areUnambiguous(namespaces: (string | undefined)[]): namespaces is string[] {
+  return namespaces.every(
+    (one) => one && !namespaces.some((other) => other?.startsWith(`${one}:`)),
+  );
 }
 
 /** The error for a store that is used by cache-manager directly, or by a Keyv that it does not support. */
@@ -147,7 +168,7 @@ export function outsideKeyv(): TangoError {
 
 export function sharedStore(): TangoError {
   const text =
-    'Keyv instances with different namespaces or versions cannot share a store: call store(map) once for ' +
-    'each Keyv; they can share the map';
+    'a store that is shared by Keyv instances with different namespaces or versions cannot do this: call ' +
+    'store(map) once for each Keyv; the stores can share the map';
   return new TangoError('ERR_UNSUPPORTED', text);
 }

@@ -6,6 +6,8 @@ import { createKeyv, store as storeOfKeyv5 } from '../cache-manager.ts';
 import { store } from '../keyv.ts';
 import { type Cases, collect, HOUR_MS, letsEventLoopRun } from './contract.ts';
 
+const SHARED = { code: 'ERR_UNSUPPORTED', message: /once for each Keyv/ };
+
 const newKeyv5 = (options: object): ReturnType<typeof createKeyv> =>
   Reflect.construct(createCache().stores[0].constructor, [options]);
 
@@ -120,29 +122,45 @@ export const cacheCases: Cases = {
   },
 
   async 'keyv: a second Keyv cannot move a store to another namespace'({ sortedMaps }) {
-    const newKeyv6 = ((options: object) => new Keyv(options)) as unknown as typeof newKeyv5;
-    for (const [make, newKeyv] of [
-      [store, newKeyv6],
-      [store, newKeyv5],
-      [storeOfKeyv5, newKeyv5],
-    ] as const) {
-      for (const namespace of ['users', undefined]) {
-        const [map] = await sortedMaps();
-        const shared = make(map);
-        const first = newKeyv({ store: shared, namespace });
-        await first.set('1', 'a user');
-        const second = () => newKeyv({ store: shared, namespace: 'orders' });
-        assert.throws(second, { code: 'ERR_UNSUPPORTED', message: /once for each Keyv/ });
-        assert.equal(await first.get('1'), 'a user');
-        assert.equal(await newKeyv({ store: shared, namespace }).get('1'), 'a user');
-      }
+    for (const options of [{ namespace: 'users' }, {}]) {
+      const shared = store((await sortedMaps())[0]);
+      const first = new Keyv(shared, options);
+      await first.set('1', 'a user');
+      assert.throws(() => new Keyv(shared, { namespace: 'orders' }), SHARED);
+      assert.equal(await first.get('1'), 'a user');
+      assert.equal(await new Keyv(shared, options).get('1'), 'a user');
+    }
+  },
+
+  async 'keyv: instances of version 5 that share a store keep their keys apart'({ sortedMaps }) {
+    for (const make of [store, storeOfKeyv5]) {
       const [map] = await sortedMaps();
-      const own = make(map);
-      own.on('error', assert.ifError);
-      const alone = newKeyv({ store: own, namespace: 'before' });
-      alone.namespace = 'after';
-      await alone.set('1', 'renamed');
-      assert.equal(await newKeyv({ store: make(map), namespace: 'after' }).get('1'), 'renamed');
+      const shared = make(map);
+      const sharing = (namespace?: string, options = {}) =>
+        newKeyv5({ store: shared, namespace, throwOnErrors: true, ...options });
+      const users = sharing('users');
+      await users.set('1', 'a user');
+      const orders = sharing('orders');
+      await orders.set('1', 'an order');
+      for (const ambiguous of [undefined, 'users:old'])
+        assert.throws(() => sharing(ambiguous), SHARED);
+      await assert.rejects(users.clear(), SHARED);
+      await assert.rejects(sharing('bare', { useKeyPrefix: false }).set('1', 'lost'), SHARED);
+      assert.deepEqual([await users.get('1'), await orders.get('1')], ['a user', 'an order']);
+      assert.equal(await createKeyv(map, { namespace: 'users' }).get('1'), 'a user');
+    }
+  },
+
+  async 'keyv: the only Keyv of a store may change its namespace'({ sortedMaps }) {
+    const newKeyv6 = ((options: object) => new Keyv(options)) as unknown as typeof newKeyv5;
+    for (const newKeyv of [newKeyv5, newKeyv6]) {
+      const [map] = await sortedMaps();
+      const keyv = newKeyv({ store: store(map).on('error', assert.ifError), namespace: 'before' });
+      keyv.namespace = 'after';
+      await keyv.set('1', 'renamed');
+      assert.equal(await newKeyv({ store: store(map), namespace: 'after' }).get('1'), 'renamed');
+      await keyv.clear();
+      assert.equal(map.size, 0);
     }
   },
 

@@ -19,7 +19,6 @@ const PROGRAMS = {
       const shared = store(map);
       const users = new Keyv({ store: shared, namespace: 'users' });
       const orders = new Keyv({ store: store(map), namespace: 'orders' });
-      assert.throws(() => new Keyv({ store: shared, namespace: 'x' }), refusal(/once for each/));
       await users.set('a', { city: 'Rome' }, HOUR_MS);
       await orders.set('a', 1);
       assertExpiresInAnHour(map, ['users', 'users:a']);
@@ -27,6 +26,7 @@ const PROGRAMS = {
       assert.deepEqual((await orders.iterator().next()).value, ['a', 1]);
       await orders.clear();
       assert.deepEqual([await users.has('a'), await orders.has('a')], [true, false]);
+      assert.equal(await new Keyv({ store: shared, namespace: 'others' }).get('a'), undefined);
       assert.deepEqual([await users.delete(['a']), await users.delete(['a'])], [true, false]);
     }
   },
