@@ -151,10 +151,16 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     this.writeSync(setting(own, this.#encoded(value), deadline), [own]);
   }
 
-  /** @internal For imports: as setIfAbsent, with a deadline that may have passed. */
-  importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
+  /**
+   * @internal For imports: as setIfAbsent, but the key gets the deadline in any case. The deadline is a change
+   * of its own, because the value may fill the largest change.
+   */
+  async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const own = this.keyOf(key);
-    return this.change(ifAbsent(own, this.#encoded(value), deadline), [own]);
+    const added = this.change<boolean>(ifAbsent(own, this.#encoded(value), NEVER), [own]);
+    if (deadline === NEVER) return added;
+    const [isNew] = await Promise.all([added, this.change([TOUCH, own, deadline], [own])]);
+    return isNew;
   }
 
   /** The operation of clear(). A range that was ignored would delete everything. */
