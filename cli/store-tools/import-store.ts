@@ -1,5 +1,5 @@
 /** Makes a store from the lines of an export (docs/store-tools.md): all of it, or nothing. */
-import { rmdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
 import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
@@ -8,25 +8,38 @@ import { hasStore } from '../../runtime/journal/store-directory.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
 import { show } from '../../runtime/log/arguments.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
-import { type Fields, LineError, type NewObject } from '../../tango-objects/export/class-lines.ts';
+import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
+import {
+  EXPIRED,
+  type Fields,
+  LineError,
+  type NewObject,
+} from '../../tango-objects/export/class-lines.ts';
 import { classOfLine } from '../../tango-objects/export/classes.ts';
 import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts';
 import { fieldsOf, NoJson } from '../../tango-objects/export/json-lines.ts';
+import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
+import { count } from '../text/counted-words.ts';
 import { unzipped } from './export-source.ts';
+import { SpooledSource } from './spooled-source.ts';
 import { textLines } from './text-lines.ts';
 
 /** A folder in the directory, where the store is made. The next import removes what a killed one has left. */
 const UNFINISHED = 'import.unfinished';
+/** A copy of the input in that folder, in case the import has to start again with a larger log. */
+const SPOOL = 'input';
 /** Changes under way at once, and the length of their lines. */
 const PENDING_MAX = 1024;
 const PENDING_LENGTH_MAX = 4 * 1024 * 1024;
 
 export interface ImportOptions {
-  /** Instead of what the first line says: see OpenOptions. */
+  /** Overrides the size in the first line, and is never exceeded: see OpenOptions. */
   readonly logBytes?: number | undefined;
   /** Takes an export whose end is missing, too, but for what is not whole there. */
   readonly isPartial?: boolean | undefined;
+  /** Stops the import between two lines, with ERR_ABORTED. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface Imported {
@@ -54,7 +67,7 @@ export async function importStore(
       // Another import may have been faster.
       checkEmpty(path);
       rmSync(unfinished, { recursive: true, force: true });
-      const imported = await fillStore(unfinished, source, options);
+      const imported = await fillGrowingStore(unfinished, source, options);
       const folder = new DiskFolder(path);
       folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
       folder.sync();
@@ -94,26 +107,58 @@ function removeDirectory(path: string, outermost: string | undefined): void {
   }
 }
 
+/**
+ * A store that was nearly full may not fit into a new log of the same size, where its data is laid out
+ * differently. So the import starts again with twice the size, unless the user has chosen the size.
+ */
+async function fillGrowingStore(
+  directory: string,
+  source: AsyncIterable<Uint8Array>,
+  options: ImportOptions,
+): Promise<Imported> {
+  mkdirSync(directory);
+  const spooled = new SpooledSource(source, join(directory, SPOOL));
+  try {
+    for (let larger: number | undefined; ; ) {
+      const outcome = await fillStore(directory, spooled, options, larger);
+      if ('retryWith' in outcome) {
+        larger = outcome.retryWith;
+        rmSync(join(directory, STORE_NAME));
+      } else if (larger === undefined) return outcome;
+      else {
+        const note = `the objects needed a larger log: the new store has logBytes=${larger}`;
+        return { ...outcome, notes: [...outcome.notes, note] };
+      }
+    }
+  } finally {
+    spooled.close();
+  }
+}
+
+/** `larger`: the `retryWith` of the previous attempt, a value for `logBytes`. */
 async function fillStore(
   directory: string,
   source: AsyncIterable<Uint8Array>,
-  { logBytes, isPartial = false }: ImportOptions,
-): Promise<Imported> {
+  { logBytes: chosen, isPartial = false, signal }: ImportOptions,
+  larger: number | undefined,
+): Promise<Imported | { readonly retryWith: number }> {
   const lines = readLines(source, isPartial);
   const first = await lines.next();
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
   const { number, fields } = first.value;
   const marks = new ExportMarks();
   const sizes = isMark(fields) ? inLine(number, () => marks.take(fields)) : undefined;
-  const larger = logBytes === undefined ? {} : { logBytes };
-  const options: OpenOptions = { ...sizes, ...larger, directory, durability: 'later' };
+  const isChosen = chosen !== undefined || (sizes?.logBytes !== undefined && !marks.isOwn);
+  const logBytes = larger ?? chosen ?? sizes?.logBytes;
+  const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later' };
   const tango = await open(options).catch((error) => {
     throw sizes === undefined ? error : wrongLine(number, error as Error);
   });
   try {
-    const objects = new NewObjects(tango);
+    const objects = new NewObjects(tango, marks);
     if (sizes === undefined) await objects.take(first.value);
     for await (const line of lines) {
+      if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
       if (isMark(line.fields)) inLine(line.number, () => marks.take(line.fields));
       else await objects.take(line);
     }
@@ -123,6 +168,11 @@ async function fillStore(
     await tango.forget(await tango.checkpoint());
     await tango.flush();
     return { objects: objects.size, notes };
+  } catch (error) {
+    const tried = tango.handle.buffers.sizes.logBytes;
+    const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
+    if (!isFull || isChosen || tried >= UNIT_BYTES_MAX) throw error;
+    return { retryWith: Math.min(2 * tried, UNIT_BYTES_MAX) };
   } finally {
     await tango.close();
   }
@@ -165,14 +215,20 @@ interface Begun {
 
 class NewObjects {
   readonly #tango: Tango;
+  readonly #marks: ExportMarks;
   readonly #begun = new Map<string, Begun>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
+  /** Entries that were left out because their deadlines have passed. */
+  #expired = 0;
+  /** Lines of our own export whose times seem to have another unit, and the first such finding. */
+  #doubtful: { lines: number; readonly first: string } | undefined;
   /** How many were taken. */
   lines = 0;
 
-  constructor(tango: Tango) {
+  constructor(tango: Tango, marks: ExportMarks) {
     this.#tango = tango;
+    this.#marks = marks;
   }
 
   get size(): number {
@@ -187,7 +243,12 @@ class NewObjects {
     begun.line = line;
     this.lines++;
     if (Object.keys(fields).length === 0) return;
-    const take = async (): Promise<unknown> => begun.object.take(fields);
+    const take = async (): Promise<unknown> => {
+      this.#checkUnits(line, fields);
+      const result = begun.object.take(fields);
+      if (result === EXPIRED) this.#expired++;
+      return result;
+    };
     const taken = take().catch(refuse);
     // It is waited for later.
     taken.catch(() => {});
@@ -197,10 +258,17 @@ class NewObjects {
     if (isFull) await this.#settled();
   }
 
-  /** `isPartial`: returns which objects are not whole, and left out, a sentence each. */
+  /** Returns what was left out or is doubtful, a sentence each. `isPartial`: objects may be incomplete. */
   async end(isPartial: boolean): Promise<string[]> {
     await this.#settled();
     const notes: string[] = [];
+    if (this.#expired > 0) {
+      notes.push(`left out ${count(this.#expired, 'entry', 'entries')} that had expired`);
+    }
+    if (this.#doubtful !== undefined) {
+      const { lines, first } = this.#doubtful;
+      notes.push(`the times in ${count(lines, 'line')} were read as milliseconds; ${first}`);
+    }
     for (const [name, { object, line }] of this.#begun) {
       try {
         inLine(line, () => object.end?.());
@@ -212,6 +280,15 @@ class NewObjects {
       }
     }
     return notes;
+  }
+
+  /** Our own export is never refused: it has such times after a fake clock or an enormous `ttlMs`. */
+  #checkUnits(line: number, fields: Fields): void {
+    const finding = findWrongUnit(fields);
+    if (finding === undefined) return;
+    if (!this.#marks.isOwn) throw new LineError(finding);
+    this.#doubtful ??= { lines: 0, first: `line ${line}: ${finding}` };
+    this.#doubtful.lines++;
   }
 
   async #settled(): Promise<void> {

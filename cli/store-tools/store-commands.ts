@@ -91,7 +91,7 @@ function importCommand(): Command {
     .argument('[file]', 'to read, also compressed; without it, or with -, standard input')
     .option(
       '--log-bytes <size>',
-      'memory of a storage unit, if that of the exported store is not enough, such as 512MiB',
+      'memory of a storage unit, such as 512MiB; default: as exported, or more if needed',
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
     .option('--partial', 'import what is there of an export whose end is missing')
@@ -107,7 +107,7 @@ function importCommand(): Command {
           stop.onabort = () => {
             source.destroy(new TangoError('ERR_ABORTED', 'the import was interrupted'));
           };
-          const options = { logBytes, isPartial: partial };
+          const options = { logBytes, isPartial: partial, signal: stop };
           const { objects, notes } = await importStore(directory, source, options);
           for (const one of notes) console.error(`note: ${one}`);
           print(`imported ${count(objects, 'object')} into ${directory}`);

@@ -2,7 +2,6 @@
  * The lines of a text that arrives in pieces: UTF-8, or UTF-16 as some editors and spreadsheets save it, with
  * or without a byte-order mark, and with any line ends. Only one line at a time is in memory.
  */
-import { constants } from 'node:buffer';
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
 import { peeked } from './export-source.ts';
@@ -15,6 +14,7 @@ export interface TextLine {
 }
 
 const LINE_FEED = 0x0a;
+const SLICE_BYTES = 16 * 1024 * 1024;
 
 /** `wrong` makes the error of a line that is no text. */
 export async function* textLines(
@@ -53,12 +53,14 @@ async function* inUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 }
 
 function decoded(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
-  if (bytes.length > constants.MAX_STRING_LENGTH) {
-    throw new LineError(`the line is too long: bytes=${bytes.length}`);
-  }
   try {
-    return decoder.decode(bytes, { stream });
-  } catch {
+    if (bytes.length <= SLICE_BYTES) return decoder.decode(bytes, { stream });
+    // Node refuses more bytes at once than a string has characters, even if the characters would fit.
+    const head = decoder.decode(bytes.subarray(0, SLICE_BYTES), { stream: true });
+    return head + decoded(decoder, bytes.subarray(SLICE_BYTES), stream);
+  } catch (error) {
+    if (error instanceof LineError) throw error;
+    if (error instanceof RangeError) throw new LineError('the line is too long for a string');
     const encoding = decoder.encoding.toUpperCase();
     throw new LineError(`this is not text in ${encoding}: save the file as UTF-8`);
   }

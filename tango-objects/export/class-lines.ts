@@ -11,9 +11,15 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 export type LineSource = Iterable<Fields> | AsyncIterable<Fields>;
 
+/** Returned for an entry that is left out because its deadline has passed. */
+export const EXPIRED = Symbol('expired');
+
 /** An object that is imported. */
 export interface NewObject {
-  /** Takes a line that has fields. Settles once it is in the log. Throws, or rejects with, what is wrong. */
+  /**
+   * Takes a line that has fields. Settles once it is in the log, or returns EXPIRED. Throws, or rejects
+   * with, what is wrong.
+   */
   take(fields: Fields): unknown;
   /** There are no more lines. */
   end?(): void;

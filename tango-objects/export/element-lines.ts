@@ -13,6 +13,7 @@ import { TangoSortedMap } from '../tango-sorted-map.ts';
 import {
   type ClassLines,
   checkFields,
+  EXPIRED,
   LineError,
   linesOf,
   type NewObject,
@@ -60,6 +61,7 @@ function mapLines(which: Pick<ViewLines<AnyMap>, 'type' | 'options'>): ViewLines
         checkFields(fields, ['key', 'value'], ['expiresAt']);
         const { key, value } = fields;
         const expiresAt = fields.expiresAt === undefined ? undefined : timeOf(fields, 'expiresAt');
+        if (expiresAt !== undefined && expiresAt <= Date.now()) return EXPIRED;
         return added(map.importEntry(key, value, expiresAt), 'the map has this key already');
       },
     }),

@@ -32,6 +32,8 @@ export class ExportMarks {
   #isEndless = false;
   /** How many lines there were. */
   #lines = 0;
+  /** Whether tangolog wrote the export: only its own first line has all the sizes. */
+  isOwn = false;
 
   /** Returns what the store was made with, if the line has it. Throws LineError. */
   take({ tangolog: format, ...fields }: Fields): OpenOptions {
@@ -42,11 +44,13 @@ export class ExportMarks {
     }
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
+      if (fields.end !== true) throw new LineError('"end" must be true');
       this.#ended++;
       this.#lines += countOf(fields, 'lines');
       return {};
     }
     checkFields(fields, [], SIZES);
+    this.isOwn = SIZES.every((name) => name in fields);
     if (Number(format) <= ENDLESS_FORMAT) this.#isEndless = true;
     else this.#begun++;
     return fields as OpenOptions;

@@ -1,4 +1,5 @@
 /** Lines of an export, one by one. */
+import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LineError } from './class-lines.ts';
@@ -18,11 +19,53 @@ jsonLines('numbers that are written with all their digits are read', () => {
   for (const digits of ['11438005034136277000', '11438005034136276992', '-9007199254740992']) {
     assert.equal(fieldsOf(`{"n":${digits}}`), { n: Number(digits) });
   }
-  const others = '{"a":"12345678901234567891","12345678901234567891":0.12345678901234567891}';
+  const others = '{"a":"12345678901234567891","12345678901234567891":1}';
   assert.is(fieldsOf(others).a, '12345678901234567891');
 });
 
+jsonLines('decimals are read if they have the digits of a double', () => {
+  for (const digits of [
+    '0.10000000000000001',
+    '1.3333333333333333',
+    '1.50000000000000000000',
+    '1E+21',
+    '5e-324',
+    '0e400',
+  ]) {
+    assert.equal(fieldsOf(`{"n":${digits}}`), { n: Number(digits) });
+  }
+});
+
+jsonLines('every double that is written is read again', () => {
+  const isSame = (n: number): boolean => Object.is(fieldsOf(lineOf({ n })).n, n);
+  fc.assert(fc.property(fc.double(), isSame), { seed: 1, numRuns: 2000 });
+});
+
+jsonLines('long strings, and strings that look like JSON, are read', () => {
+  const texts = ['x'.repeat(10_000_000), '"\\'.repeat(2_000_000), '\\', '{"a":1,"a":1e400}'];
+  const fields = { ratio: 4 / 3, texts, same: [{ a: { a: 1 } }, { b: { a: 1 }, a: 2 }] };
+  assert.equal(fieldsOf(lineOf(fields)), fields);
+});
+
+jsonLines('the deepest value is read, and JSON that is deeper still is refused', () => {
+  let value = new Map<unknown, unknown>();
+  for (let depth = 1; depth < 100; depth++) value = new Map([[value, value]]);
+  const text = lineOf({ value, again: value });
+  assert.is(lineOf(fieldsOf(text)), text);
+  assert.throws(() => fieldsOf(`{"a":${'['.repeat(5000)}${']'.repeat(5000)}}`), /deeper than 100/);
+});
+
 for (const [text, message] of [
+  ['{"key":1,"key":2}', 'the property "key" occurs twice'],
+  ['{"value":[{"a":{},"\\u0061":2}]}', 'the property "a" occurs twice'],
+  [
+    '{"n":0.12345678901234567891}',
+    'a number cannot hold 0.12345678901234567891: write it as a string',
+  ],
+  ['{"n":9007199254740993.0}', 'a number cannot hold 9007199254740993.0'],
+  ['{"n":9.007199254740993e15}', 'a number cannot hold 9.007199254740993e15'],
+  ['{"n":-1e400}', 'a number cannot hold -1e400'],
+  ['{"n":1e-400}', 'a number cannot hold 1e-400'],
   ['{"object":', 'this is not JSON: '],
   ['[1]', 'a line must be an object, such as {"object":…}: "[1]"'],
   ['null', 'a line must be an object'],

@@ -1,6 +1,7 @@
 /** Lines of an export: objects of JSON, whose properties are values as json-notation.ts writes them. */
 import { show } from '../../runtime/log/arguments.ts';
 import { type Fields, LineError } from './class-lines.ts';
+import { checkLossless } from './json-losses.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';
 
 /** What a line is after its end was cut. */
@@ -25,7 +26,7 @@ export function fieldsOf(text: string): Fields {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new LineError(`a line must be an object, such as {"object":…}: ${show(text)}`);
   }
-  checkNumbers(text);
+  checkLossless(text);
   return Object.fromEntries(Object.entries(json).map(([name, one]) => [name, valueIn(name, one)]));
 }
 
@@ -35,20 +36,5 @@ function valueIn(name: string, json: Json): unknown {
   } catch (error) {
     if (!(error instanceof NotationError)) throw error;
     throw new LineError(`${JSON.stringify(name)} cannot be read: ${error.message}`);
-  }
-}
-
-const LONG_NUMBER = /\d{16}/;
-const TEXT_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
-
-/** Other programs write integers that a number cannot hold, and JSON.parse rounds them silently. */
-function checkNumbers(text: string): void {
-  if (!LONG_NUMBER.test(text)) return;
-  for (const [token] of text.matchAll(TEXT_OR_NUMBER)) {
-    // A number is written with as few digits as tell it from others, and zeros after them.
-    const number = Number(token);
-    if (!/^-?\d{16,}$/.test(token) || String(number) === token) continue;
-    if (BigInt(token) === BigInt(number)) continue;
-    throw new LineError(`a number cannot hold ${token}: write {"$bigint":"${token}"}`);
   }
 }

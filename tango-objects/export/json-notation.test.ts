@@ -68,7 +68,12 @@ notation('what a value has in several places, or in itself, is there once', () =
 
 notation('a time may have an offset', () => {
   const noon = new Date('2026-01-31T12:00:00.000Z');
-  for (const text of ['2026-01-31T12:00:00+00:00', '2026-01-31T17:30:00.000+05:30']) {
+  for (const text of [
+    '2026-01-31T12:00:00+00:00',
+    '2026-01-31T17:30:00.000+05:30',
+    '2026-01-31 11:30-00:30',
+    '2026-01-31T12:00:00.000000Z',
+  ]) {
     assert.equal(valueOfText(`{"$Date":"${text}"}`), noon);
   }
 });
@@ -84,6 +89,21 @@ for (const [text, message] of [
   ['{"$Date":"now","a":1}', 'a property that begins with $ is written with $$: "$Date"'],
   ['{"$Date":"2026-01-31T12:00:00"}', '$Date must be a time as in 2026-01-31T12:00:00.000Z'],
   ['{"$Date":"01/02/2024"}', '$Date must be a time as in 2026-01-31T12:00:00.000Z'],
+  ['{"$Date":"01/02/2024 12:00Z"}', '$Date must be a time as in'],
+  ['{"$Date":"2026-01-31T12:00:00+24:00"}', '$Date must be a time as in'],
+  ['{"$Date":"2026-02-30T12:00:00Z"}', '$Date must be a date and time that exist: "2026-02-30T'],
+  ['{"$Date":"2100-02-29T00:00:00+01:00"}', '$Date must be a date and time that exist'],
+  ['{"$Date":"2026-01-31T24:00:00Z"}', '$Date must be a date and time that exist'],
+  ['{"$Date":"2026-06-30T23:59:60Z"}', '$Date must be a date and time that exist'],
+  ['{"$Date":"2026-01-31T12:00:00.123456Z"}', '$Date must be in whole milliseconds'],
+  ['{"$undefined":false}', '$undefined must be true'],
+  ['{"$Map":[[1,"a"],[1,"b"]]}', '$Map has the key 1 twice'],
+  ['{"$Set":["a","a"]}', '$Set has the value "a" twice'],
+  ['{"$RegExp":[{},""]}', '$RegExp must be two strings'],
+  ['{"$RegExp":["a","g","i"]}', '$RegExp must be two strings'],
+  ['{"$shared":[1,{},{}]}', '$shared must be a new number, and an object'],
+  ['[{"$hole":1,"a":1}]', '$hole must be the only property'],
+  ['{"$Buffer":"AQ!I="}', '$Buffer must be base64'],
   ['{"$bigint":12}', '$bigint must be the digits as a text'],
   ['{"$number":"1"}', '$number must be NaN, Infinity, -Infinity or -0'],
   ['{"$Uint8Array":"AQI"}', '$Uint8Array must be base64'],

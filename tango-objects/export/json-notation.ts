@@ -2,9 +2,11 @@
  * Values of objects as JSON (docs/store-tools.md). Plain data is written as it is. What JSON has no word for
  * is an object with one property that begins with $, and properties that begin with $ get another one.
  */
+import { show } from '../../runtime/log/arguments.ts';
 import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
 import { BYTE_CLASSES } from '../../runtime/objects/values/value-format.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
+import { parseIsoTime } from './iso-time.ts';
 
 export type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
 
@@ -36,7 +38,12 @@ interface Notation {
 }
 
 const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
-  undefined: { write: () => true, read: () => undefined },
+  undefined: {
+    write: () => true,
+    read(json) {
+      if (json !== true) throw wrong('undefined', 'true');
+    },
+  },
   number: {
     write: (value: number) => (Object.is(value, -0) ? '-0' : String(value)),
     read(json) {
@@ -58,7 +65,9 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
       const map = begun(new Map<unknown, unknown>());
       for (const pair of arrayOf(json, 'Map')) {
         if (!Array.isArray(pair) || pair.length !== 2) throw wrong('Map', 'pairs of key and value');
-        map.set(reader.read(pair[0]), reader.read(pair[1]));
+        const key = reader.read(pair[0]);
+        if (map.has(key)) throw new NotationError(`$Map has the key ${show(key)} twice`);
+        map.set(key, reader.read(pair[1]));
       }
       return map;
     },
@@ -67,7 +76,11 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
     write: (value: Set<unknown>, writer) => Array.from(value, (one) => writer.write(one)),
     read(json, reader, begun) {
       const set = begun(new Set());
-      for (const one of arrayOf(json, 'Set')) set.add(reader.read(one));
+      for (const one of arrayOf(json, 'Set')) {
+        const value = reader.read(one);
+        if (set.has(value)) throw new NotationError(`$Set has the value ${show(value)} twice`);
+        set.add(value);
+      }
       return set;
     },
   },
@@ -78,9 +91,12 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
   RegExp: {
     write: ({ source, flags }: RegExp) => [source, flags],
     read(json, _reader, begun) {
-      const [source, flags] = arrayOf(json, 'RegExp');
+      const [source, flags = '', ...more] = arrayOf(json, 'RegExp');
+      if (typeof source !== 'string' || typeof flags !== 'string' || more.length > 0) {
+        throw wrong('RegExp', 'two strings, the source and the flags');
+      }
       try {
-        return begun(new RegExp(source as string, flags as string));
+        return begun(new RegExp(source, flags));
       } catch (error) {
         throw wrong('RegExp', `source and flags of one: ${(error as Error).message}`);
       }
@@ -200,8 +216,9 @@ class Reader {
   }
 
   #sharedOf(json: Json): unknown {
-    const [number, content] = arrayOf(json, 'shared');
-    if (typeof number !== 'number' || this.#shared.has(number) || content === undefined) {
+    const [number, content, ...more] = arrayOf(json, 'shared');
+    const isNew = typeof number === 'number' && !this.#shared.has(number);
+    if (!isNew || content === undefined || more.length > 0) {
       throw wrong('shared', 'a new number, and an object');
     }
     return this.read(content, (object) => {
@@ -226,6 +243,7 @@ const HOLES_MAX = 1 << 20;
 /** How many elements are missing there; 0: it is an element. */
 function holesOf(json: Json): number {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, HOLE)) return 0;
+  if (Object.keys(json).length > 1) throw wrong('hole', 'the only property of its object');
   const holes = (json as { [HOLE]: Json })[HOLE];
   if (Number.isSafeInteger(holes) && Number(holes) > 0 && Number(holes) <= HOLES_MAX) {
     return holes as number;
@@ -233,17 +251,11 @@ function holesOf(json: Json): number {
   throw wrong('hole', `a number from 1 to ${HOLES_MAX}`);
 }
 
-const HAS_ZONE = /(?:Z|[+-]\d\d:\d\d)$/;
-
 function dateOf(json: Json): Date {
   if (json === null) return new Date(Number.NaN);
-  const date = new Date(typeof json === 'string' && HAS_ZONE.test(json) ? json : Number.NaN);
-  // Not every text that Date accepts: some mean another time on another machine.
-  if (!Number.isNaN(date.getTime())) return date;
-  throw wrong(
-    'Date',
-    'a time as in 2026-01-31T12:00:00.000Z, with Z or an offset, or null for none',
-  );
+  const date = parseIsoTime(typeof json === 'string' ? json : '');
+  if (typeof date === 'string') throw wrong('Date', `${date}: ${show(json)}`);
+  return date;
 }
 
 function binaryOf(word: string, json: Json): object {

@@ -11,6 +11,7 @@ import {
   LineError,
   linesOf,
   type NewObject,
+  timeOf,
 } from './class-lines.ts';
 
 class NewNamespace extends TangoNamespace {
@@ -55,6 +56,8 @@ function* lines(namespace: TangoNamespace): Iterable<Fields> {
 function filling(namespace: NewNamespace, position: () => number): NewObject {
   const nodes = new Map<string, TreeNode>();
   const children = new Map<string, number>();
+  /** The value of `created`, for the nodes whose lines have one. */
+  const created = new Map<string, number>();
   return {
     take(fields) {
       checkFields(fields, ['path'], ['data', 'version', 'created', 'ctime', 'mtime']);
@@ -63,16 +66,21 @@ function filling(namespace: NewNamespace, position: () => number): NewObject {
       if (path !== ROOT) {
         const parent = parentOf(path);
         if (parent !== ROOT && !nodes.has(parent)) throw new LineError('its parent comes first');
-        children.set(parent, (children.get(parent) ?? 0) + 1);
+        const count = (children.get(parent) ?? 0) + 1;
+        if (count > (created.get(parent) ?? count)) {
+          throw new LineError('its parent has more children than its "created" says');
+        }
+        children.set(parent, count);
       }
+      if ('created' in fields) created.set(path, countOf(fields, 'created'));
       // Nothing would tell of a state that cannot be encoded.
       encodeValue(fields.data, 'the data', Role.OPERATION);
-      const ctime = countOf(fields, 'ctime', 0);
+      const ctime = timeOf(fields, 'ctime', 0);
       nodes.set(path, {
         ...newNode(path, fields.data, PERSISTENT, position(), ctime),
-        mtime: countOf(fields, 'mtime', ctime),
+        mtime: timeOf(fields, 'mtime', ctime),
         version: countOf(fields, 'version', 0),
-        creates: countOf(fields, 'created', 0),
+        creates: created.get(path) ?? 0,
       });
     },
     end() {

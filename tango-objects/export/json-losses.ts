@@ -1,0 +1,80 @@
+/** Finds what `JSON.parse` drops without an error: repeated property names, and digits of numbers. */
+import { show } from '../../runtime/log/arguments.ts';
+import { DEPTH_MAX } from '../../runtime/objects/values/value-limits.ts';
+import { LineError } from './class-lines.ts';
+
+/** One level of a value takes up to five levels of JSON: `{"$shared":[1,{"$Map":[[…`. */
+const JSON_DEPTH_MAX = 5 * DEPTH_MAX + 10;
+/** A double holds every decimal number that has this many significant digits. */
+const SAFE_DIGITS = 15;
+/** The limit of `toExponential`. */
+const DIGITS_MAX = 101;
+
+/**
+ * `text` must be valid JSON. Throws LineError. Strings are skipped with `indexOf`, because a regular
+ * expression overflows the stack on a string of a few megabytes.
+ */
+export function checkLossless(text: string): void {
+  const tokens = /["{}[\]:]|-?\d[\d.eE+-]*/g;
+  /** The property names of each open object. An array, or an object without names so far, has no set. */
+  const open: (Set<string> | undefined)[] = [];
+  let lastString = '';
+  for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
+    const [token] = match;
+    if (token === '"') {
+      tokens.lastIndex = endOfString(text, match.index);
+      lastString = text.slice(match.index, tokens.lastIndex);
+    } else if (token === ':') {
+      addName((open[open.length - 1] ??= new Set()), lastString);
+    } else if (token === '{' || token === '[') {
+      if (open.push(undefined) > JSON_DEPTH_MAX) {
+        throw new LineError(`a value is nested deeper than ${DEPTH_MAX}`);
+      }
+    } else if (token === '}' || token === ']') open.pop();
+    else checkNumber(token);
+  }
+}
+
+/** Returns the index after the closing quote. */
+function endOfString(text: string, start: number): number {
+  for (let quote = text.indexOf('"', start + 1); ; quote = text.indexOf('"', quote + 1)) {
+    let backslashes = 0;
+    while (text[quote - 1 - backslashes] === '\\') backslashes++;
+    if (backslashes % 2 === 0) return quote + 1;
+  }
+}
+
+function addName(names: Set<string>, quoted: string): void {
+  const name: string = quoted.includes('\\') ? JSON.parse(quoted) : quoted.slice(1, -1);
+  if (names.has(name)) throw new LineError(`the property ${show(name)} occurs twice`);
+  names.add(name);
+}
+
+function checkNumber(token: string): void {
+  if (token.length <= SAFE_DIGITS && !/e/i.test(token)) return;
+  const number = Number(token);
+  const isInteger = !/[.e]/i.test(token);
+  if (Number.isFinite(number) && isSameNumber(token, number, isInteger)) return;
+  const shown = token.length > 60 ? `${token.slice(0, 60)}…` : token;
+  const remedy = isInteger ? `{"$bigint":"${shown}"}` : `it as a string, or round it to ${number}`;
+  throw new LineError(`a number cannot hold ${shown}: write ${remedy}`);
+}
+
+/**
+ * JavaScript prints a double with the fewest digits that identify it. Other languages print more, such as
+ * 0.10000000000000001 for 0.1: that loses nothing, as long as the digits are those of the double.
+ */
+function isSameNumber(token: string, number: number, isInteger: boolean): boolean {
+  const digits = significantDigits(token);
+  if (digits === significantDigits(String(number))) return true;
+  if (isInteger) return BigInt(token) === BigInt(number);
+  if (digits.length > DIGITS_MAX) return false;
+  return digits === significantDigits(number.toExponential(digits.length - 1));
+}
+
+function significantDigits(token: string): string {
+  const digits = token.replace(/e.*|[-.]/gi, '').replace(/^0+/, '');
+  let end = digits.length;
+  while (digits[end - 1] === '0') end--;
+  return digits.slice(0, end);
+}

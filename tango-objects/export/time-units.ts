@@ -1,0 +1,25 @@
+/** Detects times that another program wrote in the wrong unit, such as a deadline in seconds since 1970. */
+import type { Fields } from './class-lines.ts';
+
+/** The fields, of any class, that are milliseconds since 1970. */
+const TIME_FIELDS = ['expiresAt', 'dueAt', 'plannedAt', 'ctime', 'mtime'];
+
+/** From 2001 on, in each unit. As milliseconds, these ranges lie before 1980 or after the year 33,000. */
+const OTHER_UNITS = [
+  { unit: 'seconds', from: 1e9, to: 3e11, remedy: 'multiply it by 1000' },
+  { unit: 'microseconds', from: 1e15, to: 4e15, remedy: 'divide it by 1000' },
+  { unit: 'nanoseconds', from: 1e18, to: 4e18, remedy: 'divide it by 1000000' },
+];
+
+/** Returns a sentence about the first time in a line that seems to have another unit, if there is one. */
+export function findWrongUnit(fields: Fields): string | undefined {
+  for (const name of TIME_FIELDS) {
+    const time = fields[name];
+    if (typeof time !== 'number') continue;
+    const other = OTHER_UNITS.find(({ from, to }) => time >= from && time < to);
+    if (other === undefined) continue;
+    const expected = `"${name}" must be in milliseconds since 1970`;
+    return `${expected}, but ${time} looks like ${other.unit}: ${other.remedy}`;
+  }
+  return undefined;
+}
