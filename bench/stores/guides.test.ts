@@ -1,13 +1,14 @@
 /**
  * The other side of docs/moving.md, against the real stores: the ten things print what they claim,
  * and what they leave, with some awkward data, comes through `tangolog import`. A store that is not installed
- * (`npm ci --prefix bench/peers`) is skipped.
+ * (`npm ci --prefix bench/peers`) is skipped; with `PEERS=1` it fails its test instead.
  */
-import { execFile } from 'node:child_process';
+import { deepStrictEqual } from 'node:assert';
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { runInThisContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../index.ts';
@@ -19,7 +20,12 @@ import { findRedis, RedisServer } from './redis-server.ts';
 import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
 
 const guides = suite('guides');
-const testIf = (isInstalled: boolean) => (isInstalled ? inLongRun(guides) : guides.skip);
+
+function testIf(isInstalled: boolean, name: string, body: () => Promise<void>): void {
+  if (isInstalled) inLongRun(guides)(name, body);
+  else if (process.env.PEERS === '1') guides(name, () => assert.unreachable('it is not installed'));
+  else guides.skip(name, body);
+}
 
 let folder = '';
 
@@ -38,35 +44,61 @@ function writePrograms(page: string) {
   return programs;
 }
 
-async function node(args: readonly string[], env = {}): Promise<string> {
+function run(args: readonly string[], env = {}) {
   const options = { cwd: folder, env: { ...process.env, ...env }, timeout: 60_000 };
-  return (await promisify(execFile)(process.execPath, args, options)).stdout;
+  return spawnSync(process.execPath, args, { ...options, encoding: 'utf8', maxBuffer: 2 ** 26 });
 }
 
-function evaluate(program: string, env = {}): Promise<string> {
+/** The program must succeed. Returns its output. */
+function node(args: readonly string[], env = {}): string {
+  const { status, stdout, stderr } = run(args, env);
+  assert.is(status, 0, stderr);
+  return stdout;
+}
+
+function evaluate(program: string, env = {}): string {
   writeFileSync(join(folder, 'more.mjs'), program);
   return node(['more.mjs'], env);
 }
 
-async function imported(lines: string): Promise<Tango> {
-  writeFileSync(join(folder, 'data.jsonl'), lines);
-  await node([join(ROOT, 'dist/bench/tangolog.js'), 'import', 'data', 'data.jsonl']);
-  return open({ directory: join(folder, 'data') });
+/** Runs a script that must list exactly what `leftOut` matches, and then exit with 1. Returns its lines. */
+function exported(args: readonly string[], leftOut: readonly RegExp[] = []): string {
+  const { status, stdout, stderr } = run(args);
+  const listed = stderr.split('\n').filter((line) => line !== '');
+  const isMatch = (line: string, one: RegExp) => line.startsWith('left out: ') && one.test(line);
+  const unexpected = listed.filter((line) => !leftOut.some((one) => isMatch(line, one)));
+  const missing = leftOut.filter((one) => !listed.some((line) => isMatch(line, one)));
+  assert.equal({ unexpected, missing }, { unexpected: [], missing: [] });
+  assert.is(status, leftOut.length > 0 ? 1 : 0);
+  return stdout;
 }
 
-/** Runs the ten things of a page, then `more`, then its export with `args`, and opens the new store. */
-async function moved(
-  page: string,
-  more: string,
-  args: readonly string[],
-  env = {},
-): Promise<Tango> {
-  const [things, exporter, ...others] = writePrograms(`moving-${page}`);
-  assert.equal(others, []);
-  const output = await node([things.name], env);
+function importLines(lines: string) {
+  writeFileSync(join(folder, 'data.jsonl'), lines);
+  const directory = mkdtempSync(join(folder, 'data-'));
+  const program = join(ROOT, 'dist/bench/tangolog.js');
+  return { directory, ...run([program, 'import', directory, 'data.jsonl']) };
+}
+
+function imported(lines: string): Promise<Tango> {
+  const { directory, status, stderr } = importLines(lines);
+  assert.equal({ status, stderr }, { status: 0, stderr: '' });
+  return open({ directory });
+}
+
+/** Writes the programs of a page, and runs its ten things. */
+function tenThings(page: string, env = {}): void {
+  const [things] = writePrograms(`moving-${page}`);
+  const output = node([things.name], env);
   assert.is(unmetClaim(things.claims, output), undefined, output);
-  await evaluate(more, env);
-  return imported(await node([exporter.name, ...args]));
+}
+
+async function entriesOf(tango: Tango, name: string): Promise<unknown[]> {
+  assert.ok(
+    (await tango.objects()).some(({ object }) => object === name),
+    `${name} exists`,
+  );
+  return [...(await tango.sortedMap(name))];
 }
 
 /** Its addon is built for one version of Node. */
@@ -81,118 +113,308 @@ function hasSqlite(): boolean {
 }
 
 inLongRun(guides)('lines keep what JSON loses, and are refused without their end', async () => {
+  const source = `[undefined, 1n, -Infinity, -0, new Date(7), new Map([[1, new Set([2n])]]), { $Date: 1 },
+    /a/g, [1, , 2], Uint8Array.of(1), Float32Array.of(1, 2).subarray(1), new ArrayBuffer(1)]`;
   const program = `import { end, write } from './lines.mjs';
-    const value = [undefined, 1n, -Infinity, new Date(7), new Map([[1, new Set([2n])]]), { $Date: 1 }];
-    await write({ object: 'r', class: 'register', value });`;
-  assert.match(await imported(await evaluate(program)).then(String, String), '--partial');
-  await using tango = await imported(await evaluate(`${program} await end();`));
-  const value = [
-    undefined,
-    1n,
-    -Infinity,
-    new Date(7),
-    new Map([[1, new Set([2n])]]),
-    { $Date: 1 },
-  ];
-  assert.equal((await tango.register('r')).get(), value);
+    await write({ object: 'r', class: 'register', value: ${source} });`;
+  assert.match(importLines(evaluate(program)).stderr, '--partial');
+  await using tango = await imported(evaluate(`${program} await end();`));
+  deepStrictEqual((await tango.register('r')).get(), runInThisContext(source));
 });
 
-testIf(isPeerInstalled('lmdb'))('lmdb', async () => {
-  const more = `import { open } from 'lmdb';
-    await open({ path: 'old' }).openDB('odd').put(['a', 1], [new Date(7), Buffer.of(255)]);
-    await open({ path: 'plain' }).put(1, 2);`;
-  await using tango = await moved('lmdb', more, ['old', 'users', 'odd']);
+inLongRun(guides)('lines list the values that cannot be stored, and keep the others', async () => {
+  const program = `import { end, write } from './lines.mjs';
+    const cycle = {};
+    cycle.self = cycle;
+    const values = { error: new Error(), symbol: [Symbol()], cycle, bare: Object.create(null) };
+    for (const [key, value] of Object.entries(values)) await write({ object: 'm', class: 'map', key, value });
+    await end();`;
+  writeFileSync(join(folder, 'more.mjs'), program);
+  const leftOut = [/'error' of m: .* Error/, /'symbol' of m/, /'cycle' of m/];
+  await using tango = await imported(exported(['more.mjs'], leftOut));
+  assert.equal([...(await tango.map('m'))], [['bare', {}]]);
+});
+
+const hasLmdb = isPeerInstalled('lmdb');
+
+testIf(hasLmdb, 'lmdb: every database and every key arrives', async () => {
+  tenThings('lmdb');
+  evaluate(`import { open } from 'lmdb';
+    const root = open({ path: 'old' });
+    await root.put('own', 1);
+    root.openDB('empty');
+    const odd = root.openDB('odd');
+    for (const key of [null, false, -1.5, '', [null, 1]]) await odd.put(key, 0);
+    await odd.put(['a', 1], [new Date(7), Buffer.of(255)]);
+    const bytes = root.openDB('bytes');
+    for (const key of [[0, 1], [16, 1], [255, 254]]) await bytes.put(Buffer.from(key), 0);
+    await root.openDB('integers', { keyEncoding: 'uint32' }).put(0, 7);
+    await root.openDB('by-city', { dupSort: true, encoding: 'ordered-binary' }).put('Rome', 'cy');
+    await root.openDB('shared', { sharedStructuresKey: Symbol.for('s') }).put(1, { a: 1 });
+    await root.openDB('packed', { compression: true }).put(1, 'x'.repeat(5000));`);
+  const undecoded = [/'Rome' of by-city/, /1 of shared/, /1 of packed/, /the keys of shared/];
+  exported(['from-lmdb.mjs', 'old'], undecoded);
+  const options = `{ 'by-city': { encoding: 'ordered-binary' }, packed: { compression: true },
+    shared: { sharedStructuresKey: Symbol.for('s') } }`;
+  const script = join(folder, 'from-lmdb.mjs');
+  writeFileSync(script, readFileSync(script, 'utf8').replace('{ root: {} }', options));
+  await using tango = await imported(exported(['from-lmdb.mjs', 'old']));
+  const zeros = (keys: readonly unknown[]) => keys.map((key) => [key, 0]);
+  for (const [name, entries] of Object.entries({
+    root: [['own', 1]],
+    empty: [],
+    odd: [
+      ...zeros([null, false, -1.5, '', [null, 1]]),
+      [
+        ['a', 1],
+        [new Date(7), Buffer.of(255)],
+      ],
+    ],
+    bytes: zeros([Uint8Array.of(0, 1), Uint8Array.of(16, 1), Uint8Array.of(255, 254)]),
+    integers: [[0, 7]],
+    'by-city': [['Rome', ['ann', 'cy']]],
+    shared: [[1, { a: 1 }]],
+    packed: [[1, 'x'.repeat(5000)]],
+  })) {
+    deepStrictEqual(await entriesOf(tango, name), entries);
+  }
   assert.equal((await tango.sortedMap('users')).get('bob'), { city: 'Oslo' });
-  assert.equal((await tango.sortedMap('odd')).get(['a', 1]), [new Date(7), Buffer.of(255)]);
-  assert.match(await node(['from-lmdb.mjs', 'plain']), /"root".*"key":1,"value":2/);
-  assert.match(await node(['from-lmdb.mjs', 'old', 'typo']).catch(String), 'no database typo');
 });
 
-testIf(hasSqlite())('better-sqlite3', async () => {
-  const more = `import Database from 'better-sqlite3';
-    new Database('old.db').exec(\`
-      CREATE TABLE "or""der" (a, b, c, PRIMARY KEY (b, a)) WITHOUT ROWID;
-      INSERT INTO "or""der" VALUES (1, 'x', 9007199254740993);
-      CREATE TABLE keyless (a, b);
-      INSERT INTO keyless VALUES (x'ff', NULL)\`);`;
-  await using tango = await moved('better-sqlite3', more, ['old.db']);
-  assert.equal([...(await tango.sortedMap('users'))], [['ann', { city: 'Rome' }]]);
-  assert.equal((await tango.sortedMap('or"der')).get(['x', 1]), { c: 9007199254740993n });
-  assert.equal((await tango.sortedMap('keyless')).get(1), { a: Buffer.of(255), b: null });
+testIf(hasLmdb, 'lmdb: what does not arrive is listed', async () => {
+  writePrograms('moving-lmdb');
+  evaluate(`import { open } from 'lmdb';
+    const root = open({ path: 'old' });
+    await root.openDB('versions', { useVersions: true }).put('a', 1, 5);
+    await root.openDB('other').put('a', 1);
+    for (const key of ['a', Buffer.of(255)]) await root.openDB('mixed').put(key, 1);
+    await open({ path: 'plain' }).put(null, 2);`);
+  const lines = exported(
+    ['from-lmdb.mjs', 'old', 'versions', 'mixed', 'typo'],
+    [/versions of .* versions/, /database other,/, /keys of mixed/, /no database typo/],
+  );
+  await using tango = await imported(lines);
+  assert.equal(await entriesOf(tango, 'versions'), [['a', 1]]);
+  assert.equal([...(await tango.sortedMap('mixed')).keys()], ['a', Uint8Array.of(255)]);
+  assert.match(exported(['from-lmdb.mjs', 'plain']), /"root".*"key":null,"value":2/);
+  assert.is.not(run(['from-lmdb.mjs', 'mistyped']).status, 0);
 });
 
-const MORE_IN_REDIS = `import { Queue, Worker } from 'bullmq';
-  import { Redis } from 'ioredis';
-  const connection = new Redis(process.env.REDIS_URL, { maxRetriesPerRequest: null });
-  await connection.multi().set('bytes', Buffer.of(255), 'PXAT', 9e12).hset('hash', '$a', 'b')
-    .rpush('list', 'b', 'a').zadd('scores', '-inf', 'a', 1.5, 'b').xadd('stream', '*', 'a', 1).exec();
-  const mail = new Queue('mail', { connection });
-  const worker = new Worker('mail', null, { connection });
-  await mail.add('a', 'failed');
-  await (await worker.getNextJob('token')).moveToFailed(new Error('no such address'), 'token');
-  await mail.add('a', 'active', { timestamp: 1 });
-  await worker.getNextJob('token');
-  await mail.add('a', 'last', { priority: 5000 });
-  await mail.add('a', 'third', { priority: 1 });
-  await mail.add('a', 'second');
-  await mail.add('a', 'delayed', { jobId: 'own', timestamp: 1e12, delay: 3e12 });
-  await mail.upsertJobScheduler('nightly', { every: 1e8 });
-  await mail.pause();
-  process.exit();`;
+testIf(hasSqlite(), 'better-sqlite3', async () => {
+  const execute = (sql: string) =>
+    evaluate(`import Database from 'better-sqlite3';
+      new Database('old.db').exec(${JSON.stringify(sql)});`);
+  tenThings('better-sqlite3');
+  execute(`CREATE TABLE "or""der" (a, b, c, PRIMARY KEY (b, a)) WITHOUT ROWID;
+    INSERT INTO "or""der" VALUES (1, 'x', 9007199254740993);
+    CREATE TABLE keyless (a, b, c, d AS (c || 'x'));
+    INSERT INTO keyless VALUES (x'ff', NULL, '');
+    CREATE TABLE empty (id INTEGER PRIMARY KEY AUTOINCREMENT);
+    INSERT INTO empty VALUES (41);
+    DELETE FROM empty;
+    CREATE TABLE odd (RowId, __proto__);
+    INSERT INTO odd VALUES ('same', CAST(x'e9' AS TEXT)), ('same', 9e999);
+    CREATE VIEW names AS SELECT name FROM users`);
+  const script = ['from-better-sqlite3.mjs', 'old.db'];
+  await using tango = await imported(exported(script));
+  const odd = (value: unknown) => ({ RowId: 'same', ['__proto__']: value });
+  for (const [name, entries] of Object.entries({
+    users: [['ann', { city: 'Rome' }]],
+    'or"der': [[['x', 1], { c: 9007199254740993n }]],
+    keyless: [[1, { a: Buffer.of(255), b: null, c: '', d: 'x' }]],
+    empty: [],
+    sqlite_sequence: [[1, { name: 'empty', seq: 41 }]],
+    odd: [
+      [1, odd(Buffer.of(0xe9))],
+      [2, odd(Infinity)],
+    ],
+  })) {
+    deepStrictEqual(await entriesOf(tango, name), entries);
+  }
+  execute(`CREATE VIRTUAL TABLE texts USING fts5 (body);
+    CREATE TABLE hidden (rowid, _rowid_, oid);
+    CREATE TABLE nulls (k TEXT PRIMARY KEY, v);
+    INSERT INTO nulls VALUES (NULL, 1), (NULL, 2)`);
+  const leftOut = [/virtual table texts/, /table hidden/, /row of nulls .*v: 2/];
+  await using second = await imported(exported(script, leftOut));
+  assert.equal(await entriesOf(second, 'nulls'), [[null, { v: 1 }]]);
+  assert.is.not(run([script[0], 'mistyped.db']).status, 0);
+});
 
 const redis = findRedis(['ioredis', 'bullmq']);
-testIf('program' in redis)('Redis and BullMQ', async () => {
-  assert.ok('program' in redis);
-  await using server = await RedisServer.start(redis.program, false);
-  const env = { REDIS_URL: server.socket };
-  await using tango = await moved('redis', MORE_IN_REDIS, [server.socket, 'mail'], env);
+
+/** `body` gets the server's socket, and a function that runs statements against the server. */
+function testRedis(
+  name: string,
+  body: (socket: string, execute: (statements: string) => void) => Promise<void>,
+): void {
+  testIf('program' in redis, name, async () => {
+    assert.ok('program' in redis);
+    await using server = await RedisServer.start(redis.program, false);
+    writePrograms('moving-redis');
+    const start = `import { FlowProducer, Queue, Worker } from 'bullmq';
+      import { Redis } from 'ioredis';
+      const connection = new Redis(process.env.REDIS_URL, { maxRetriesPerRequest: null });
+      const mail = new Queue('mail', { connection });`;
+    await body(server.socket, (statements) => {
+      evaluate(`${start} ${statements}; process.exit();`, { REDIS_URL: server.socket });
+    });
+  });
+}
+
+testRedis('Redis: keys of every type arrive, and the rest is listed', async (socket, execute) => {
+  tenThings('redis', { REDIS_URL: socket });
+  execute(`await connection.multi().set('bytes', Buffer.of(255), 'PXAT', 9e12).set(Buffer.of(254), '')
+    .hset('hash', '$a', 'b').hset('binary', Buffer.of(254), 'a', Buffer.of(255), Buffer.of(255))
+    .set('bull:market', 'up').hset('page:1:meta', 'a', 'b')
+    .rpush('list', 'b', 'a').zadd('scores', '-inf', 'a', 1.5, 'b').exec()`);
+  await using tango = await imported(exported(['from-redis.mjs', socket]));
   const keys = await tango.map('redis');
-  assert.equal(
-    keys.getMany(['hits:home', 'bytes', 'hash', 'list', 'city:Rome', 'scores', 'stream']),
+  for (const [key, value] of [
+    ['hits:home', '1'],
+    ['bytes', Buffer.of(255)],
+    [Buffer.of(254), ''],
+    ['hash', { $a: 'b' }],
     [
-      '1',
-      Buffer.of(255),
-      { $a: 'b' },
-      ['b', 'a'],
-      new Set(['ann']),
-      new Map(Object.entries({ a: -Infinity, b: 1.5 })),
-      undefined,
+      'binary',
+      new Map<Buffer, unknown>([
+        [Buffer.of(254), 'a'],
+        [Buffer.of(255), Buffer.of(255)],
+      ]),
     ],
-  );
+    ['bull:market', 'up'],
+    ['page:1:meta', { a: 'b' }],
+    ['list', ['b', 'a']],
+    ['city:Rome', new Set(['ann'])],
+    ['scores', new Map(Object.entries({ a: -Infinity, b: 1.5 }))],
+  ]) {
+    deepStrictEqual(keys.get(key), value);
+  }
   assert.equal([keys.expiresAt('bytes'), keys.expiresAt('hash')], [9e12, undefined]);
+  // Fields have deadlines from Redis 7.4 on. The key `old` marks a server without them.
+  execute(`await connection.xadd('stream', '*', 'a', 1);
+    await connection.call('HEXPIRE', 'hash', 9999, 'FIELDS', 1, '$a').catch(() => connection.set('old', 1));
+    await connection.multi().select(3).set('a', 1).exec()`);
+  const isOld = run(['from-redis.mjs', socket]).stdout.includes('"key":"old"');
+  const deadlines = isOld ? [] : [/field '\$a' of 'hash'/];
+  exported(['from-redis.mjs', socket], [/'stream', a stream/, /database 3/, ...deadlines]);
+});
+
+testRedis('BullMQ: every queue arrives, with its jobs in order', async (socket, execute) => {
+  execute(`const worker = new Worker('mail', null, { connection });
+    await mail.add('a', 'failed');
+    await (await worker.getNextJob('token')).moveToFailed(new Error('no such address'), 'token');
+    await mail.add('a', 'completed', { jobId: 'done' });
+    await (await worker.getNextJob('token')).moveToCompleted('result', 'token');
+    await mail.add('a', 'active', { timestamp: 1 });
+    await worker.getNextJob('token');
+    await mail.add('a', '9000', { priority: 9000 });
+    await mail.add('a', '5000', { priority: 5000 });
+    await mail.add('a', '1', { priority: 1 });
+    await mail.add('a', 'fifo', { attempts: 4, backoff: { type: 'exponential', delay: 50 } });
+    await mail.add('a', 'lifo', { lifo: true });
+    await mail.add('welcome', 'delayed', { jobId: 'own', timestamp: 1e12, delay: 3e12 });
+    await new Queue('mail', { connection, prefix: '{app}' }).add('a', 'prefixed', { priority: 7 });
+    await new Queue('empty', { connection }).waitUntilReady();
+    await connection.ping()`);
+  const lines = exported(['from-redis.mjs', socket]);
+  assert.match(lines, /"data":"fifo".*"retries":3,"backoffMs":50/);
+  assert.match(lines, /"object":"\{app\}:mail".*"data":"prefixed".*"priority":-7/);
+  assert.match(lines, '{"object":"empty","class":"jobs"}');
+  await using tango = await imported(lines);
   const mail = await tango.jobs('mail');
   assert.equal(
     mail.list('failed').map(({ error }) => error),
     ['no such address'],
   );
-  assert.is(mail.stats().waiting, 5);
   const done: unknown[] = [];
   const stop = new AbortController();
-  await mail.work(({ data }) => done.push(data) === 4 && stop.abort(), { signal: stop.signal });
-  assert.equal(done, ['active', 'second', 'third', 'last']);
+  await mail.work(({ data }) => done.push(data) === 6 && stop.abort(), { signal: stop.signal });
+  assert.equal(done, ['active', 'lifo', 'fifo', '1', '5000', '9000']);
   assert.equal(
     mail.list('waiting').map(({ key, dueAt }) => [key, dueAt]),
     [['own', 4e12]],
   );
+  const details = await tango.map<string, Record<string, unknown>>('mail:bullmq');
+  const { state, data, returnvalue } = details.get('done') ?? {};
+  assert.equal([state, data, returnvalue], ['completed', 'completed', 'result']);
+  assert.is(details.get('own')?.name, 'welcome');
+  const leftOut = [/no queue mial/, /queue mail,/, /queue \{app\}:mail,/];
+  exported(['from-redis.mjs', socket, 'mial', 'empty'], leftOut);
+});
+
+testRedis('BullMQ: what jobs cannot do here is listed', async (socket, execute) => {
+  execute(`const add = (jobId, options) => mail.add('a', 0, { jobId, attempts: 3, ...options });
+    await add('fixed', { backoff: 500 });
+    await add('once', { backoff: 500, attempts: 2 });
+    await add('long', { backoff: { type: 'exponential', delay: 7_200_000 } });
+    await add('custom', { backoff: { type: 'mine' } });
+    await add('jitter', { backoff: { type: 'exponential', delay: 5, jitter: 0.5 } });
+    await add('endless', { attempts: 1e9 });
+    await add('stack', { lifo: true });
+    await (await add('logged', { deduplication: { id: 'same' } })).log('a line');
+    await mail.upsertJobScheduler('nightly', { every: 1e8 });
+    const children = [{ name: 'a', queueName: 'mail', opts: { jobId: 'child' } }];
+    await new FlowProducer({ connection }).add({ name: 'a', queueName: 'mail', opts: { jobId: 'parent' }, children });
+    await mail.setGlobalConcurrency(2);
+    await mail.pause();
+    const priorities = Array.from({ length: 1001 }, (_, i) => ({ name: 'a', opts: { priority: i + 1 } }));
+    await new Queue('ranked', { connection }).addBulk(priorities)`);
+  const lines = exported(
+    ['from-redis.mjs', socket],
+    [
+      /job fixed of mail: its fixed backoff/,
+      /job long of mail: its exponential backoff/,
+      /job custom of mail: its mine backoff/,
+      /job jitter of mail: its exponential backoff/,
+      /job endless of mail: its attempts/,
+      /job stack of mail: lifo/,
+      /job repeat:nightly:\d+ of mail: all of it/,
+      /job parent of mail: all of it/,
+      /job child of mail: the link/,
+      /job 1001 of ranked: its priority 1001/,
+      /setting paused=1/,
+      /setting concurrency=2/,
+      /key bull:mail:logged:logs/,
+      /key bull:mail:de:same/,
+      /key bull:mail:repeat/,
+      /key bull:mail:parent:dependencies/,
+    ],
+  );
+  await using tango = await imported(lines);
+  assert.is((await tango.jobs('mail')).stats().waiting, 9);
+  assert.is((await tango.jobs('ranked')).stats().waiting, 1001);
 });
 
 const zooKeeper = findZooKeeper();
-testIf('jars' in zooKeeper)('ZooKeeper', async () => {
+testIf('jars' in zooKeeper, 'ZooKeeper', async () => {
   assert.ok('jars' in zooKeeper);
   await using server = await ZooKeeperServer.start(zooKeeper.jars);
   const address = `127.0.0.1:${server.port}`;
-  // The session is not closed, so its node is still there during the export.
-  const more = `import zookeeper from 'node-zookeeper-client';
-    const client = zookeeper.createClient(process.env.ZOOKEEPER, { sessionTimeout: 40_000 });
-    client.connect();
-    client.transaction().setData('/users/ann', Buffer.of(255)).create('/gone', zookeeper.CreateMode.EPHEMERAL)
-      .commit((error) => process.exit(error ? 1 : 0));`;
-  await using tango = await moved('zookeeper', more, [address], { ZOOKEEPER: address });
+  // The session is not closed, so its ephemeral nodes are still there during the export.
+  const commit = (changes: string) =>
+    evaluate(`import zookeeper from 'node-zookeeper-client';
+      const { ACL, CreateMode, Id, Permission } = zookeeper;
+      const only = (permission) => [new ACL(permission, new Id('world', 'anyone'))];
+      const client = zookeeper.createClient('${address}', { sessionTimeout: 40_000 });
+      client.connect();
+      client.transaction()${changes}.commit((error) => process.exit(error ? 1 : 0));`);
+  tenThings('zookeeper', { ZOOKEEPER: address });
+  commit(`.setData('/users/ann', Buffer.of(255)).create('/users/zookeeper', Buffer.of(1))`);
+  await using tango = await imported(exported(['from-zookeeper.mjs', address]));
   const tree = await tango.namespace('tree');
   assert.equal(tree.children('/'), ['cities', 'mail', 'report', 'users']);
   const { data, stat } = tree.get('/users/ann');
   assert.equal([data, stat.version, stat.ctime > 0], [Buffer.of(255), 1, true]);
   assert.is(await tree.create('/mail/job-', 0, { sequential: true }), '/mail/job-0000000001');
+  assert.match(exported(['from-zookeeper.mjs', `${address}/users`]), '"path":"/zookeeper"');
+  assert.is.not(run(['from-zookeeper.mjs', `${address}/mistyped`]).status, 0);
+  commit(`.create('/gone', CreateMode.EPHEMERAL).create('/zookeeper/quota/users')
+    .create('/read-only', only(Permission.READ)).create('/secret', only(Permission.WRITE))`);
+  const leftOut = [/\/gone, which/, /quotas for \/users/, /ACL of \/read-only/, /\/secret and its/];
+  await using second = await imported(exported(['from-zookeeper.mjs', address], leftOut));
+  const children = (await second.namespace('tree')).children('/');
+  assert.equal(children, ['cities', 'mail', 'read-only', 'report', 'users']);
 });
 
 guides.run();
