@@ -10,7 +10,7 @@ import { exposeControl } from './control.ts';
 import { type LogBuffers, LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
 import { directoryOf } from './placement.ts';
-import { type Counts, ThreadCounters } from './thread-counters.ts';
+import { newTally } from './thread-counters.ts';
 
 /** The startup message: everything a thread needs, structured-cloneable but for the port. */
 export interface ActorThreadData {
@@ -37,7 +37,6 @@ export interface ActorThreadControl {
 
 interface ResidentActor extends Actor {
   onMembership?(): void;
-  counts?(): Counts;
 }
 
 export interface HostedActors {
@@ -77,14 +76,11 @@ export function runActorThread(
   flight.leave();
   hosted?.(host);
   let stopped = false;
-  const counters = new ThreadCounters(memory.counters.countersOf(data.thread), () => [
-    host,
-    ...specs.map(({ actor }) => actor.counts?.() ?? {}),
-  ]);
+  const counters = newTally(memory.counters.recordOf(data.thread));
   const duty: Duty = {
     turn: () => {
-      counters.turned();
       const hasWorked = host.turn();
+      if (hasWorked) counters.received = host.received;
       // A thread that works is not taken for stalled, however long its turns are. One that does not sleeps.
       if (hasWorked) memory.threads.beat(data.thread);
       return hasWorked;
@@ -93,12 +89,13 @@ export function runActorThread(
     untilTimer: () => host.untilTimer(),
     yieldsAfterWork: () => isForIo,
     isForIo,
-    resting: counters.resting,
+    resting: (isAsleep) => {
+      if (isAsleep) counters.sleeps++;
+    },
   };
   const control: ActorThreadControl = {
     ready: async () => watched,
     stats: () => {
-      counters.publish();
       return { received: host.received, busyMs: performance.eventLoopUtilization().active };
     },
     stall: (ms) => {

@@ -1,79 +1,78 @@
-/** Actors count in plain numbers; their thread adds them up, and publishes when it rests and now and then. */
-import type { Counters } from '../shared-memory/counters.ts';
+/**
+ * What a thread has done. Each increment also goes straight into the thread's record in shared memory, so
+ * other threads see it even if this one blocks or is killed immediately afterwards.
+ */
 
 /** A look at the clock for each append would cost more than a few per cent. */
 export const APPENDS_PER_TIMED = 64;
-/** Turns of a busy thread between two publications: a few milliseconds. */
-const TURNS_PER_PUBLISH = 16_384;
 
-/** What one actor, or its host, has done. */
-export class Tally {
-  received = 0;
-  /** Times the thread went to sleep on its doorbell. */
-  sleeps = 0;
-  appends = 0;
-  appendedBytes = 0;
-  /** Appends whose time was taken, one in 64, and the sum of their times. */
-  timedAppends = 0;
-  timedAppendNs = 0;
-  /** Appends that met an answer other than OK on their way. */
-  disturbedAppends = 0;
-  /** Appends on the mailbox link that did without the actors, since these had no core. */
-  sparedAppends = 0;
-  reads = 0;
-  /** Entries fetched from a storage unit's memory. */
-  fetches = 0;
-  /** Values copied down a chain for a writer that had not finished. */
-  repairs = 0;
-  fills = 0;
-  trims = 0;
-  checkpoints = 0;
-  reconfigurations = 0;
-  /** Attempts of transactions that have lost. */
-  conflicts = 0;
+export const THREAD_COUNTERS = [
+  'received',
+  // Times the thread went to sleep on its doorbell.
+  'sleeps',
+  'appends',
+  'appendedBytes',
+  // Appends whose time was taken, one in 64, and the sum of their times.
+  'timedAppends',
+  'timedAppendNs',
+  // Appends that met an answer other than OK on their way.
+  'disturbedAppends',
+  // Appends on the mailbox link that did without the actors, since these had no core.
+  'sparedAppends',
+  'reads',
+  // Entries fetched from a storage unit's memory.
+  'fetches',
+  // Values copied down a chain for a writer that had not finished.
+  'repairs',
+  'fills',
+  'trims',
+  'checkpoints',
+  'reconfigurations',
+  // Attempts of transactions that have lost.
+  'conflicts',
+] as const;
+
+export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
+export type Counts = Partial<Record<ThreadCounter, number>>;
+
+/** The counters of one log client or actor host, starting at 0: `tally.reads++`. */
+export type Tally = SharedTally & Record<ThreadCounter, number>;
+
+/** `record`: see CounterTable.recordOf. Several tallies of one thread may add to the same record. */
+export function newTally(record: Float64Array): Tally {
+  return new SharedTally(record) as Tally;
+}
+
+class SharedTally {
+  readonly #own = new Float64Array(THREAD_COUNTERS.length);
+  #shared: Float64Array;
+
+  static {
+    for (const [index, name] of THREAD_COUNTERS.entries()) {
+      Object.defineProperty(SharedTally.prototype, name, {
+        get(this: SharedTally): number {
+          return this.#own[index];
+        },
+        set(this: SharedTally, value: number): void {
+          this.#shared[index] += value - this.#own[index];
+          this.#own[index] = value;
+        },
+      });
+    }
+  }
+
+  constructor(record: Float64Array) {
+    this.#shared = record;
+  }
 
   /** An append has ended whose time is taken. */
-  timed(ms: number): void {
+  timed(this: Tally, ms: number): void {
     this.timedAppends++;
     this.timedAppendNs += Math.round(ms * 1e6);
   }
-}
 
-export type ThreadCounter = Exclude<keyof Tally, 'timed'>;
-export const THREAD_COUNTERS = Object.keys(new Tally()) as readonly ThreadCounter[];
-export type Counts = Partial<Record<ThreadCounter, number>>;
-
-export class ThreadCounters {
-  readonly #shared: Counters<ThreadCounter>;
-  readonly #counts: () => readonly Counts[];
-  readonly #published = THREAD_COUNTERS.map(() => 0);
-  #turns = 0;
-
-  constructor(shared: Counters<ThreadCounter>, counts: () => readonly Counts[]) {
-    this.#shared = shared;
-    this.#counts = counts;
-  }
-
-  /** A thread that never rests shows its counters all the same. */
-  turned(): void {
-    if (++this.#turns % TURNS_PER_PUBLISH === 0) this.publish();
-  }
-
-  /** As Duty.resting. */
-  readonly resting = (asleep: boolean): void => {
-    if (!asleep) return;
-    this.#shared.add(this.#shared.index('sleeps'), 1);
-    this.publish();
-  };
-
-  publish(): void {
-    const counts = this.#counts();
-    for (const [index, name] of THREAD_COUNTERS.entries()) {
-      let value = 0;
-      for (const one of counts) value += one[name] ?? 0;
-      this.#shared.add(index, value - this.#published[index]);
-      this.#published[index] = value;
-    }
-    this.#shared.publish();
+  /** Stops writing to shared memory. Call BEFORE another thread may get this thread's index. */
+  detach(): void {
+    this.#shared = new Float64Array(THREAD_COUNTERS.length);
   }
 }

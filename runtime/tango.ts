@@ -332,7 +332,6 @@ export class Tango implements AsyncDisposable {
   stats(): TangoStats {
     const { memory, link } = this.#parts;
     const { client } = link;
-    link.publishCounters();
     const { sequencer } = memory;
     const [used, limit] = [memory.views.states(), statesMax(memory)];
     return {

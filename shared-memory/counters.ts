@@ -1,4 +1,8 @@
-import { alignUp, CACHE_LINE_BYTES, LONG_BYTES, loadLong, storeLong } from './words.ts';
+/**
+ * A record of counters for each thread. Only that thread writes it, with plain stores of doubles, which cost
+ * far less than atomic ones. Counters are for display: nothing else may depend on what a reader sees.
+ */
+import { alignUp, CACHE_LINE_BYTES, LONG_BYTES } from './words.ts';
 
 export type CounterValues<Name extends string> = Record<Name, number>;
 
@@ -18,24 +22,21 @@ export class CounterTable<const Names extends readonly string[]> {
 
   /** A successor of the thread continues from the published values, so that sums never decrease. */
   countersOf(thread: number): Counters<Names[number]> {
-    const record = this.#recordOf(thread);
-    const values = this.#names.map((_name, index) => loadLong(record, index));
+    const record = this.recordOf(thread);
+    const values = record.slice();
     return {
       index: (name) => this.#names.indexOf(name),
       add: (index, amount) => {
         values[index] += amount;
       },
-      publish: () => {
-        // Pairs with the loads in read().
-        for (let index = 0; index < values.length; index++) storeLong(record, index, values[index]);
-      },
+      publish: () => record.set(values),
     };
   }
 
   /** The sums of what `threads` published last. May be late, and mix two publications of a thread. */
   read(...threads: number[]): CounterValues<Names[number]> {
-    const records = threads.map((thread) => this.#recordOf(thread));
-    const sumAt = (index: number) => records.reduce((sum, one) => sum + loadLong(one, index), 0);
+    const records = threads.map((thread) => this.recordOf(thread));
+    const sumAt = (index: number) => records.reduce((sum, one) => sum + one[index], 0);
     const sums = this.#names.map((name, index) => [name, sumAt(index)]);
     return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }
@@ -45,8 +46,9 @@ export class CounterTable<const Names extends readonly string[]> {
     return this.read(...Array(this.#buffer.byteLength / recordBytes(this.#names)).keys());
   }
 
-  #recordOf(thread: number): BigInt64Array {
-    return new BigInt64Array(this.#buffer, thread * recordBytes(this.#names), this.#names.length);
+  /** The thread's counters in shared memory, in the order of the names. */
+  recordOf(thread: number): Float64Array {
+    return new Float64Array(this.#buffer, thread * recordBytes(this.#names), this.#names.length);
   }
 }
 

@@ -90,7 +90,7 @@ figures('says what a projection has changed', () => {
 figures('tells rates by the time between two looks, and which actor thread has ended', () => {
   const memory = emptyLog();
   let ms = 0;
-  const link = { thread: 2, publishCounters: () => {} };
+  const link = { thread: 2 };
   const thread = memory.threads.claim(0, 1);
   const reader = new FiguresReader({ memory, link, clock: { now: () => ms } });
   assert.equal(reader.read().history, []);
@@ -112,14 +112,14 @@ figures('knows the thread that speaks to a cluster', () => {
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 16 }));
   memory.layoutStore.propose(FIRST);
   for (const thread of [0, 1, 2, 3, 4]) memory.threads.claim(thread, thread + 1);
-  const link = { thread: 3, publishCounters: () => {} };
+  const link = { thread: 3 };
   const { threads } = new FiguresReader({ memory, link, clock: { now: () => 0 } }).read();
   const roles = threads.map((thread) => thread.roles.join());
   assert.equal(roles.slice(1), ['gateway', 'housekeeper', 'owner', 'attached']);
 });
 
 figures('shows an empty log', () => {
-  const link = { thread: 2, publishCounters: () => {} };
+  const link = { thread: 2 };
   const reader = new FiguresReader({ memory: emptyLog(), link, clock: { now: () => 0 } });
   const all = panels(reader.read());
   assert.match(all.tape, /The log is empty/);
@@ -127,7 +127,7 @@ figures('shows an empty log', () => {
 });
 
 figures('ends for who looks, and not for the program, when the log cannot be read', async () => {
-  const link = { thread: 2, publishCounters: () => {} };
+  const link = { thread: 2 };
   const now = (): number => {
     throw new Error('no clock');
   };
@@ -137,7 +137,7 @@ figures('ends for who looks, and not for the program, when the log cannot be rea
 });
 
 figures('are served on after connections that could not be taken', () => {
-  const link = { thread: 2, publishCounters: () => {} };
+  const link = { thread: 2 };
   const source = { memory: emptyLog(), link, clock: { now: () => 0 } };
   const server = dashboardServer(new Viewers(source));
   // As node tells each of them; without a listener that ends the process.

@@ -21,7 +21,7 @@ const THREADS_MAX = 64;
 const RANGES_MAX = 8;
 const NEW_MS = 10_000;
 
-/** Per second, since the look before. `positions`: granted, exact; threads publish the others at times. */
+/** Per second, since the look before. `positions`: granted. */
 export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', number>> & {
   /** Mean time of an append, from the call until every replica has it; 0: none was timed. */
   readonly appendNs: number;
@@ -82,7 +82,7 @@ interface Look {
 
 export interface FiguresSource {
   readonly memory: LogMemory;
-  readonly link: Pick<MailboxLink, 'thread' | 'publishCounters'>;
+  readonly link: Pick<MailboxLink, 'thread'>;
   readonly clock: { now(): number };
 }
 
@@ -106,8 +106,7 @@ export class FiguresReader {
   }
 
   read(): LogFigures {
-    const { memory, clock, link } = this.#source;
-    link.publishCounters();
+    const { memory, clock } = this.#source;
     const map = this.#projection.map();
     const { sequencer, unitCount } = memory;
     const tail = tailOf(memory, map);

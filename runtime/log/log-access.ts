@@ -5,7 +5,7 @@ import { isUnitActor, type UnitId, unitIndex } from '../../actors/actor-ids.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, Message, MessageType } from '../../actors/message.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
-import { Tally } from '../../actors/thread-counters.ts';
+import { newTally, type Tally } from '../../actors/thread-counters.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
@@ -57,7 +57,7 @@ export abstract class LogAccess {
   readonly membership: Membership;
   /** Of a thread that does not change the log by itself. */
   abstract readonly gateway: GatewayCalls | undefined;
-  readonly counters = new Tally();
+  readonly counters: Tally;
   readonly scratch = new PayloadScratch();
   /** Threads that are presumed dead although they have not exited. */
   readonly suspects = new Set<ThreadIndex>();
@@ -85,6 +85,7 @@ export abstract class LogAccess {
     this.incarnation = options.incarnation;
     this.times = options.times;
     this.flight = options.flight;
+    this.counters = newTally(options.memory.counters.recordOf(options.flight.thread));
     this.link = options.link;
     this.membership = options.membership;
     this.#repair = options.repair;

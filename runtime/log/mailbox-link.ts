@@ -3,7 +3,6 @@
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { directoryOf, journalThread } from '../../actors/placement.ts';
-import { ThreadCounters } from '../../actors/thread-counters.ts';
 import { type Duty, Idle } from '../../shared-memory/idle.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import {
@@ -32,8 +31,6 @@ const WORK_MS = 2;
 const FOR_EVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
 const REST_AFTER_MS = 100;
-/** Blocking calls between two publications of the counters: a millisecond or more. */
-const CALLS_PER_PUBLISH = 1024;
 
 export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
@@ -58,12 +55,10 @@ export class MailboxLink {
   readonly #duty: Duty;
   /** Referenced while operations are under way: a pending waitAsync keeps no thread alive. */
   readonly #keepAlive = setInterval(() => {}, FOR_EVER_MS).unref();
-  readonly #counters: ThreadCounters;
   /** The index may have another tenant: nothing more is done on its behalf. */
   #left = false;
   #restTimer: Timer | undefined;
   #turnScheduled = false;
-  #calls = 0;
 
   constructor(options: MailboxLinkOptions) {
     const { memory, kind, flight, thread, gateway } = options;
@@ -91,8 +86,6 @@ export class MailboxLink {
     this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
-    const counts = [this.#host, this.client.counters];
-    this.#counters = new ThreadCounters(memory.counters.countersOf(thread), () => counts);
     let settled = 0;
     this.#duty = {
       turn: () => {
@@ -104,7 +97,9 @@ export class MailboxLink {
       yieldsAfterWork: () => this.client.settled !== settled,
       // A cluster answers after milliseconds.
       isForIo: gateway !== undefined,
-      resting: this.#counters.resting,
+      resting: (isAsleep) => {
+        if (isAsleep) this.client.counters.sleeps++;
+      },
     };
   }
 
@@ -140,20 +135,15 @@ export class MailboxLink {
     }
   }
 
-  /** Shows this thread's counters to the others; happens by itself when the thread rests. */
-  publishCounters(): void {
-    if (!this.#left) this.#counters.publish();
-  }
-
   /** See turns.ts. */
   inTurns<T>(result: Promise<T>): Promise<T> {
     this.restLater();
-    return this.#isTurnOver() ? inNextTurn(result) : result;
+    return isTurnOver() ? inNextTurn(result) : result;
   }
 
   /** Calls `task` at the end of this turn of the event loop, or in the next one if it is over. */
   atTurnEnd(task: () => void): void {
-    if (this.#isTurnOver()) setImmediate(task);
+    if (isTurnOver()) setImmediate(task);
     else queueMicrotask(task);
   }
 
@@ -221,9 +211,8 @@ export class MailboxLink {
     ended.take();
   };
 
-  /** For each blocking call: a thread that makes only those has no turn in which it shows its counters. */
+  /** For each blocking call. */
   called(): void {
-    if (++this.#calls % CALLS_PER_PUBLISH === 0) this.publishCounters();
     if (this.#restTimer === undefined) this.restLater();
   }
 
@@ -251,7 +240,7 @@ export class MailboxLink {
     this.#disk?.ask();
     this.#host.turn();
     this.client.leave();
-    this.#counters.publish();
+    this.client.counters.detach();
     this.#left = true;
     this.client.flight.end();
     this.#idle.leave();
@@ -259,17 +248,11 @@ export class MailboxLink {
     clearTimeout(this.#restTimer);
   }
 
-  #isTurnOver(): boolean {
-    if (!isTurnOver()) return false;
-    // A thread whose turns are long never rests.
-    this.publishCounters();
-    return true;
-  }
-
   #turn(): boolean {
     if (this.#left) return false;
-    this.#counters.turned();
-    return this.#host.turn();
+    const hasWorked = this.#host.turn();
+    if (hasWorked) this.client.counters.received = this.#host.received;
+    return hasWorked;
   }
 
   /** A thread that is idle for a while holds no chunk that another may need. */

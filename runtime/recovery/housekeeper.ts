@@ -16,7 +16,6 @@ import type { Actor, ActorContext } from '../../actors/actor.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
 import { TangoError } from '../../actors/tango-error.ts';
-import type { Counts } from '../../actors/thread-counters.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
@@ -98,10 +97,6 @@ export class Housekeeper implements Actor {
   onMembership(): void {
     this.#client.onMembership();
     this.#run(this.#chores[0]);
-  }
-
-  counts(): Counts {
-    return { ...this.#client.counters };
   }
 
   #run(chore: Chore): void {

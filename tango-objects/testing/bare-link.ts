@@ -16,7 +16,6 @@ export class BareLink implements ViewsLink {
   readonly kept = undefined;
   readonly keptFor = nothing;
   readonly awaitKept = nothing;
-  readonly publishCounters = nothing;
   readonly restLater = nothing;
   readonly work = nothing;
   readonly takeKept = <T>(outcome: Settled<T>): T => outcome.take();

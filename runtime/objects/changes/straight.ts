@@ -114,7 +114,6 @@ export class Straight {
     const seen = client.memory.threads.notices();
     this.lookAgain();
     // The thread may make no other calls.
-    link.publishCounters();
     link.restLater();
     this.#world.compactSoon();
     const isFree =
