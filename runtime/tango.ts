@@ -18,7 +18,6 @@ import type {
   AsyncBodyRefused,
   TransactOptions,
 } from './objects/changes/transact-options.ts';
-import { statesMax } from './objects/checkpoints/states-warning.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
 import { readChanges } from './objects/history/change-feed.ts';
 import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
@@ -29,6 +28,7 @@ import { Views } from './objects/views.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
 import { notOwner, type ServedBy, serving } from './served-by.ts';
 import { SharedLog } from './shared-log.ts';
+import { StateSizes } from './stats/state-sizes.ts';
 import {
   attachedTo,
   clusterStats,
@@ -36,6 +36,7 @@ import {
   diskStats,
   type TangoStats,
   unitStats,
+  withMemory,
 } from './stats/tango-stats.ts';
 import type { TangoHandle, TangoParts } from './tango-handle.ts';
 
@@ -64,6 +65,7 @@ export class Tango implements AsyncDisposable {
   readonly #gate: OpenGate;
   readonly #views: Views;
   readonly #follower: Follower;
+  readonly #stateSizes: StateSizes;
   readonly #waiting: WaitingClient;
   /** What earlier tenants of this thread's index have counted. */
   readonly #countedBefore: Readonly<Record<ThreadCounter, number>>;
@@ -89,6 +91,7 @@ export class Tango implements AsyncDisposable {
     this.log = new SharedLog(link, this.#gate);
     this.#views = new Views({ link, gate: this.#gate, compactAt: handle.compactAt, types });
     this.#follower = new Follower(link.client, this.#views);
+    this.#stateSizes = new StateSizes(this.#views);
     this.#waiting = {
       log: handle.registrar.path,
       attached: () => attachedTo(memory),
@@ -305,6 +308,11 @@ export class Tango implements AsyncDisposable {
     return this.#views;
   }
 
+  /** @internal */
+  protected get stateSizes(): StateSizes {
+    return this.#stateSizes;
+  }
+
   /** What a copy of the log needs of this thread. */
   #copied() {
     const { client } = this.#parts.link;
@@ -328,13 +336,12 @@ export class Tango implements AsyncDisposable {
     return this.#gate.run(this.#parts.link.run(procedure));
   }
 
-  /** Counters, read from shared memory; those of other threads may lag behind. Never blocks. */
+  /** Counters, read from shared memory; never blocks. For `memory`, see docs/metrics.md. */
   stats(): TangoStats {
     const { memory, link } = this.#parts;
     const { client } = link;
     const { sequencer } = memory;
-    const [used, limit] = [memory.views.states(), statesMax(memory)];
-    return {
+    const others = {
       log: {
         tail: client.tail(),
         decidedMark: sequencer.decidedMark(),
@@ -344,14 +351,13 @@ export class Tango implements AsyncDisposable {
       },
       thread: difference(memory.counters.read(link.thread), this.#countedBefore),
       all: memory.counters.sum(),
-      memory: { used, limit },
-      states: { bytes: used, bytesMax: limit },
       views: { position: this.#views.position, objects: this.#views.hosted.byId.size },
       busy: client.busy,
       attached: attachedTo(memory),
       disk: sequencer.isKept ? diskStats(memory, this.#parts.recovered) : undefined,
       cluster: clusterStats(memory),
     };
+    return withMemory(others, client, this.#stateSizes);
   }
 
   /**
@@ -427,6 +433,7 @@ export class Tango implements AsyncDisposable {
     removeClient(this.#waiting);
     // Changes made in this turn count as under way.
     this.#follower.end();
+    this.#stateSizes.end();
     this.#views.close();
     if (system !== undefined) memory.threads.markClosed();
     const isDone = () => !this.#views.line.isPending && this.#stepping === 0;
@@ -438,6 +445,7 @@ export class Tango implements AsyncDisposable {
   #leave(): void {
     this.#left.abort();
     this.#follower.end();
+    this.#stateSizes.end();
     this.#views.line.leave(this.#gate.closed());
     this.#parts.link.leave();
     this.#parts.watched.leave();

@@ -107,6 +107,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return Array.from(this.#all(), ([ledger]) => ledger);
   }
 
+  /** @internal How many ledgers there are. */
+  get count(): number {
+    this.ready(LIST);
+    return this.#ledgers.size;
+  }
+
   /** @internal How many ledgers were ever created: the number of the next one. */
   get created(): number {
     this.ready(LIST);

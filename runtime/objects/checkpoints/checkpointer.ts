@@ -253,15 +253,38 @@ export class Checkpointer {
     }
   }
 
+  /** The size of each present state. Writes nothing. undefined: `isCancelled` was true at a pause. */
+  *measureStates(isCancelled: () => boolean): Procedure<Map<ObjectId, number> | undefined> {
+    while (this.#isEncoding) {
+      if (isCancelled()) return undefined;
+      yield* pause(TURN_MS);
+    }
+    this.#isEncoding = true;
+    try {
+      yield* this.#takeStates();
+      const encoding = this.#encoder.encode();
+      for (let step = encoding.next(); !step.done; step = encoding.next(yield step.value)) {
+        if (isCancelled()) return undefined;
+      }
+      return new Map(Array.from(this.#encoder.states, ([object, { length }]) => [object, length]));
+    } finally {
+      this.#end();
+    }
+  }
+
   *#sizeOfStates(): Procedure<number> {
+    yield* this.#takeStates();
+    yield* this.#encoder.encode();
+    return this.#ofStates();
+  }
+
+  *#takeStates(): Procedure<void> {
     const { client, playback } = this.#world;
     yield* playback.playTo(client.tail());
     const companion = yield* this.#companion(this.#missing(), playback.position);
     this.#encoder.clear();
     this.#encoder.takeHosted();
     this.#encoder.take(companion.players);
-    yield* this.#encoder.encode();
-    return this.#ofStates();
   }
 
   /** What the states take that this thread writes itself. */
