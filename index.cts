@@ -7,6 +7,7 @@ import type * as esm from './index.ts' with { 'resolution-mode': 'import' };
 export type * from './index.ts' with { 'resolution-mode': 'import' };
 
 export declare const attach: typeof esm.attach;
+export declare const mergeMetrics: typeof esm.mergeMetrics;
 export declare const open: typeof esm.open;
 
 export declare const Tango: typeof esm.Tango;

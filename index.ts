@@ -117,4 +117,6 @@ export { TangoQueue } from './tango-objects/tango-queue.ts';
 export { TangoRegister } from './tango-objects/tango-register.ts';
 export { TangoSet } from './tango-objects/tango-set.ts';
 export { TangoSortedMap } from './tango-objects/tango-sorted-map.ts';
+export type { MetricsOptions } from './tango-objects/watching/metrics.ts';
+export { mergeMetrics } from './tango-objects/watching/metrics-text.ts';
 export type { ObjectInfo } from './tango-objects/watching/object-info.ts';

@@ -31,7 +31,7 @@ import { TangoQueue } from './tango-queue.ts';
 import { TangoRegister } from './tango-register.ts';
 import { TangoSet } from './tango-set.ts';
 import { TangoSortedMap } from './tango-sorted-map.ts';
-import { metricsText } from './watching/metrics.ts';
+import { type MetricsOptions, metricsText } from './watching/metrics.ts';
 import { type ObjectInfo, objectInfos } from './watching/object-info.ts';
 
 /** How long close() waits for the tasks of pools. */
@@ -194,7 +194,7 @@ export class Tango extends TangoOfLog {
   async objects(): Promise<ObjectInfo[]> {
     this.world.gate.check();
     await this.settled();
-    return objectInfos(this.world);
+    return objectInfos(this.world, this.stateSizes);
   }
 
   /**
@@ -220,16 +220,16 @@ export class Tango extends TangoOfLog {
 
   /**
    * Figures of all threads of this process, and of the objects that are open in this one, as text for
-   * Prometheus: docs/metrics.md. Reads these objects. Throws ERR_CLOSED.
+   * Prometheus: docs/metrics.md. Reads these objects. Throws ERR_INVALID_ARGUMENT, ERR_CLOSED.
    */
-  metrics(): string {
-    return metricsText(this.world, this.stats());
+  metrics(options: MetricsOptions = {}): string {
+    return metricsText(this.world, this.stats(), options);
   }
 
   /** @internal */
   protected override async objectPages(): Promise<ObjectPages> {
     const { SurveyedPages } = await import('./watching/object-pages.ts');
-    return new SurveyedPages(this.world);
+    return new SurveyedPages(this.world, this.stateSizes);
   }
 
   /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */

@@ -2,8 +2,6 @@
 import type { Position, StreamId } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Turns } from '../log/turns.ts';
-import { Room } from '../objects/checkpoints/room.ts';
-import { statesMax } from '../objects/checkpoints/states-warning.ts';
 import type { PastWorld } from '../objects/history/history.ts';
 import {
   newestCheckpoint,
@@ -14,8 +12,6 @@ import { type EntryLoader, isTrimmedError } from '../objects/records/entry-loade
 import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts';
 
 const SAMPLES_MAX = 256;
-/** The size of the states is outdated once the log has grown by these parts of it, and of its limit. */
-const [PART_OF_STATES, PART_OF_LIMIT] = [1 / 2, 1 / 16];
 
 /** The states in the newest checkpoint. */
 export function* lastSections({ client, playback }: PastWorld): Procedure<Sections> {
@@ -30,16 +26,6 @@ export function* lastSections({ client, playback }: PastWorld): Procedure<Sectio
       before = newest.position;
     }
   }
-}
-
-/** Only a checkpoint measures the states, and left alone they may come near their limit without one. */
-export function* askForStates({ client, playback }: PastWorld): Procedure<void> {
-  const { memory } = client;
-  const newest = yield* newestCheckpoint(client, playback.loader);
-  const [room, tail] = [new Room(client), client.tail()];
-  const grown = room.free(tail) - room.free(newest?.position);
-  const most = Math.max(memory.views.states() * PART_OF_STATES, statesMax(memory) * PART_OF_LIMIT);
-  if (grown > most) memory.views.ask(tail);
 }
 
 /**

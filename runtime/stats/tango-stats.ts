@@ -1,5 +1,6 @@
 /** The figures that `tango.stats()` has, and where they come from. */
 
+import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
@@ -7,6 +8,9 @@ import { processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Recovered } from '../journal/kept-store.ts';
+import type { LogClient } from '../log/log-client.ts';
+import { statesMax } from '../objects/checkpoints/states-warning.ts';
+import type { StateSizes } from './state-sizes.ts';
 
 /** Counters of the log; those of the thread start at its attachment. */
 export interface TangoStats {
@@ -22,9 +26,9 @@ export interface TangoStats {
   };
   /** Of this thread, up to date. */
   readonly thread: Readonly<Record<ThreadCounter, number>>;
-  /** Summed over all threads that ever were; each publishes when it rests, so these may lag behind. */
+  /** Summed over all threads that ever were. */
   readonly all: Readonly<Record<ThreadCounter, number>>;
-  /** Bytes of all states at the last checkpoint, and where ERR_LOG_FULL begins. */
+  /** Bytes of all states, and where ERR_LOG_FULL begins. Reading it starts measuring: docs/metrics.md. */
   readonly memory: { readonly used: number; readonly limit: number };
   /** The same as `memory`. */
   readonly states: StatesStats;
@@ -47,7 +51,6 @@ export interface TangoStats {
 
 /** How much of the log the states of all objects take up. */
 export interface StatesStats {
-  /** As of the last checkpoint; 0: there was none since the log was opened. */
   readonly bytes: number;
   /** For more there may be no room: ERR_LOG_FULL. */
   readonly bytesMax: number;
@@ -82,6 +85,37 @@ export interface UnitStats {
   readonly watermark: number;
   readonly chunks: number;
   readonly freeChunks: number;
+}
+
+/**
+ * Adds `memory` and `states` as getters. Measuring the states takes time, so a program that reads only the
+ * other figures must not start it.
+ */
+export function withMemory(
+  others: Omit<TangoStats, 'memory' | 'states'>,
+  client: LogClient,
+  sizes: StateSizes,
+): TangoStats {
+  const { latest } = sizes;
+  const limit = statesMax(client.memory);
+  let used: number | undefined;
+  const read = (): number => {
+    if (used !== undefined) return used;
+    const now = sizes.readSync();
+    // The figures stay those of the call to stats(), however late they are read.
+    used = (client.tail() === others.log.tail ? now : latest).used;
+    return used;
+  };
+  const stats: TangoStats = {
+    ...others,
+    get memory() {
+      return { used: read(), limit };
+    },
+    get states() {
+      return { bytes: read(), bytesMax: limit };
+    },
+  };
+  return Object.defineProperty(stats, inspect.custom, { value: () => ({ ...stats }) });
 }
 
 export function diskStats(memory: LogMemory, recovered: Recovered | undefined): DiskStats {

@@ -133,13 +133,15 @@ everywhere('objects() and metrics() have what other threads did', async (tango, 
   await (await other.lock('no object')).acquire();
   await other.counter('dropped');
   await other.drop('dropped');
+  await until('the sizes', async () => (await tango.objects()).every(({ bytes }) => bytes > 0));
+  const [{ bytes }, { bytes: ofJobs }] = await tango.objects();
   assert.equal(await tango.objects(), [
-    { object: 'a"\\\n', class: 'map', bytes: 0, elements: 1 },
-    { object: 'mail', class: 'jobs', bytes: 0 },
+    { object: 'a"\\\n', class: 'map', bytes, elements: 1 },
+    { object: 'mail', class: 'jobs', bytes: ofJobs },
   ]);
-  const position = await other.checkpoint();
-  const [{ bytes }] = await tango.objects();
   assert.ok(bytes > 1000 && bytes < 1100, `bytes=${bytes}`);
+  const position = await other.checkpoint();
+  await tango.objects();
   const { memory, attached } = tango.stats();
   assert.ok(memory.used > bytes && memory.used < memory.limit);
   assert.equal(checkpoints, [{ position, bytes: memory.used, ms: checkpoints[0].ms }]);
@@ -172,20 +174,6 @@ cases('metrics() has the 100 largest objects', async () => {
   assert.is(lines.length, 100);
   assert.is(lines[0], '{object="nodes",class="namespace"} 2');
   assert.is(lines[1], '{object="queue",class="queue"} 1');
-});
-
-cases('metrics() has the states measured again once the log has grown', async () => {
-  const tango = await logs.open({ logBytes: 2 ** 23 });
-  const { views } = new LogMemory(tango.handle.buffers);
-  const map = await tango.map('map');
-  for (let i = 0; i < 100; i++) await map.set(i, 'x'.repeat(10_000));
-  assert.match(tango.metrics(), /^tangolog_memory_used_bytes 0$/m);
-  await until('a checkpoint', () => tango.stats().memory.used > 1_000_000);
-  const asked = views.asked();
-  await map.set(0, 0);
-  tango.metrics();
-  await tango.objects();
-  assert.is(views.asked(), asked);
 });
 
 everywhere('an export is of one moment, and holds nothing in the log', async (tango, other) => {
@@ -355,7 +343,7 @@ everywhere('the dashboard follows objects that its thread has not opened', async
   const { cluster } = other.stats();
   const thread = tango.handle.buffers.sizes.actorThreads + 1;
   const holder = cluster ? `process ${cluster.process}` : `thread ${thread}`;
-  await shows(url, new RegExp(`users map 1 – .* mail 1 0 1 .* leader ${holder} token 1 1 `));
+  await shows(url, new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* leader ${holder} token 1 1 `));
   await shows(dataUrl, /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2/);
   await hold.release();
   await (await next).release();

@@ -1,26 +1,39 @@
 /** `tango.metrics()`: figures in the text format of Prometheus, version 0.0.4 (docs/metrics.md). */
+import { checkKeys } from '../../runtime/log/arguments.ts';
 import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import { askForStates } from '../../runtime/stats/object-figures.ts';
 import type { TangoStats } from '../../runtime/stats/tango-stats.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
+import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, unlessGone } from './object-info.ts';
 
 /** Each object is a series that Prometheus has to keep. */
 const OBJECTS_MAX = 100;
+const OWN_LABELS = ['object', 'class', 'state'];
 
-interface Sample {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly value: number;
+export interface MetricsOptions {
+  /**
+   * Added to every sample, such as `{ log: 'orders' }`, so that `mergeMetrics` can serve several logs
+   * together. Values are strings that are not empty. The names `object`, `class`, `state`, `le` and
+   * `quantile` are reserved.
+   */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-export function metricsText(world: PastWorld, { memory, all, attached, disk }: TangoStats): string {
+export function metricsText(world: PastWorld, stats: TangoStats, options: MetricsOptions): string {
+  checkKeys('metrics', options, ['labels']);
+  const { labels = {} } = options;
+  const common = checkLabels(labels, OWN_LABELS);
   world.gate.check();
+  const { memory, all, attached, disk } = stats;
   const { jobs, elements } = objectSamples(world);
-  // For the next call. If it fails, the figure stays that of the last checkpoint.
-  world.run(askForStates(world)).catch(() => {});
+  const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {
+    const samples = typeof values === 'number' ? [{ labels: {}, value: values }] : values;
+    const labelled = samples.map((one) => ({ ...one, labels: { ...common, ...one.labels } }));
+    return familyText(`tangolog_${suffix}`, help, labelled);
+  };
   return [
-    family('memory_used_bytes', 'Bytes of all objects at the last checkpoint.', memory.used),
+    family('memory_used_bytes', 'Bytes of the states of all objects.', memory.used),
     family('memory_limit_bytes', 'Bytes of objects for which the log has room.', memory.limit),
     family('appends_total', 'Entries that this process has appended.', all.appends),
     family('conflicts_total', 'Attempts of transactions that have lost.', all.conflicts),
@@ -47,21 +60,4 @@ function objectSamples({ hosted }: PastWorld): Record<'jobs' | 'elements', Sampl
     });
   }
   return { jobs, elements: elements.sort((a, b) => b.value - a.value).slice(0, OBJECTS_MAX) };
-}
-
-function family(suffix: string, help: string, values: number | readonly Sample[]): string {
-  const name = `tangolog_${suffix}`;
-  const type = name.endsWith('_total') ? 'counter' : 'gauge';
-  const lines =
-    typeof values === 'number'
-      ? [`${name} ${values}\n`]
-      : values.map(({ labels, value }) => `${name}{${labelsText(labels)}} ${value}\n`);
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
-}
-
-function labelsText(labels: Sample['labels']): string {
-  const escaped = (text: string): string => text.replace(/["\\]/g, '\\$&').replace(/\n/g, '\\n');
-  return Object.entries(labels)
-    .map(([name, text]) => `${name}="${escaped(text)}"`)
-    .join(',');
 }

@@ -5,7 +5,7 @@ import { listObjects } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectId } from '../../runtime/objects/records/record.ts';
-import { lastSections } from '../../runtime/stats/object-figures.ts';
+import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { LockTable } from '../lock-table.ts';
 import { TangoNamespace } from '../namespace/tango-namespace.ts';
@@ -20,19 +20,19 @@ export interface ObjectInfo {
   readonly object: string;
   /** As in an export: `map`, `jobs`, the `typeName` of a class of your own. */
   readonly class: string;
-  /** Of its state in the last checkpoint; 0: it is in none yet. */
+  /** The size of its state, as a checkpoint would write it. */
   readonly bytes: number;
   /** Now. Missing unless the object is open in this thread, and of a built-in class that has elements. */
   readonly elements?: number;
 }
 
-export async function objectInfos(world: PastWorld): Promise<ObjectInfo[]> {
+export async function objectInfos(world: PastWorld, sizes: StateSizes): Promise<ObjectInfo[]> {
   await world.sync();
   world.gate.check();
-  const sections = await world.run(lastSections(world));
+  const { bytes } = await sizes.read();
   const objects = listObjects(world).filter((object) => !isLocks(object));
   return objects.map(({ id, name, type }) => {
-    const info = { object: name, class: type, bytes: sections.get(id)?.bytes ?? 0 };
+    const info = { object: name, class: type, bytes: bytes.get(id) ?? 0 };
     const elements = unlessGone(() => elementsOf(openView(world, id)));
     return elements === undefined ? info : { ...info, elements };
   });
@@ -53,7 +53,7 @@ export function elementsOf(view: unknown): number | undefined {
   if (view instanceof ReplicatedMap || view instanceof TangoSet) return view.size;
   if (view instanceof TangoList || view instanceof TangoQueue) return view.length;
   if (view instanceof TangoNamespace) return view.nodeCount;
-  if (view instanceof TangoLedgers) return view.list().length;
+  if (view instanceof TangoLedgers) return view.count;
   if (!(view instanceof TangoJobs)) return undefined;
   const { waiting, running, failed } = view.stats();
   return waiting + running + failed;

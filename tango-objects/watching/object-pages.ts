@@ -3,6 +3,7 @@ import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
 import type { Html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { unheldDelay } from '../../shared-memory/real-time.ts';
 import { entriesPage } from './entries-page.ts';
 import { emptyPanels, objectPanels } from './object-panels.ts';
@@ -14,6 +15,7 @@ const NOT_YET = 'The objects are being read.';
 
 export class SurveyedPages implements ObjectPages {
   readonly #world: PastWorld;
+  readonly #sizes: StateSizes;
   #survey: ObjectSurvey | undefined;
   /** A text says why there is none. */
   #latest: Survey | string = NOT_YET;
@@ -22,7 +24,8 @@ export class SurveyedPages implements ObjectPages {
   /** Pages of entries are made one after the other: each may take a copy of its map. */
   #lastPage: Promise<unknown> = Promise.resolve();
 
-  constructor(world: PastWorld) {
+  constructor(world: PastWorld, sizes: StateSizes) {
+    this.#sizes = sizes;
     this.#world = world;
   }
 
@@ -44,7 +47,7 @@ export class SurveyedPages implements ObjectPages {
 
   async #look(): Promise<void> {
     this.#unwatched?.abort();
-    this.#survey ??= new ObjectSurvey(this.#world);
+    this.#survey ??= new ObjectSurvey(this.#world, this.#sizes);
     // Only the code: every viewer sees it, and a message may have data in it.
     const failed = ({ code, name }: NodeJS.ErrnoException): string =>
       `The objects cannot be read: ${code ?? name}`;

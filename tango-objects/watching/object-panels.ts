@@ -29,7 +29,7 @@ export function emptyPanels(why: string): ObjectPanels {
   return { objects: text, locks: text, jobs: text };
 }
 
-function objectsPanel({ objects }: Survey, memory: LogMemory, showsData: boolean): Html {
+function objectsPanel({ objects, used }: Survey, memory: LogMemory, showsData: boolean): Html {
   if (objects.rows.length === 0) return note('There are no objects yet.');
   const rows = objects.rows.map(({ name, type, elements, bytes, changes }) => {
     const title =
@@ -40,12 +40,9 @@ function objectsPanel({ objects }: Survey, memory: LogMemory, showsData: boolean
 <td>${elements === undefined ? '–' : whole(elements)}</td>
 <td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : short(changes)}</td></tr>`;
   });
-  const used = memory.views.states();
   const room = `${shortBytes(used)} of ${shortBytes(statesMax(memory))}`;
   const notes = [
-    used === 0
-      ? 'Bytes are known from the first checkpoint on.'
-      : `Bytes as of the last checkpoint: ${room}.`,
+    `All objects take ${room}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
     showsData ? '' : 'Entries of maps and single jobs are shown at the dataUrl of this dashboard.',
   ];

@@ -4,9 +4,9 @@
  */
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import type { Sections } from '../../runtime/objects/playback/checkpoints-in-log.ts';
 import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
-import { countChanges, lastSections } from '../../runtime/stats/object-figures.ts';
+import { countChanges } from '../../runtime/stats/object-figures.ts';
+import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { type JobInfo, type JobStats, TangoJobs } from '../jobs/tango-jobs.ts';
 import type { LockHolder } from '../lock-hold.ts';
 import { LockTable } from '../lock-table.ts';
@@ -51,6 +51,8 @@ export interface Rows<R> {
 }
 
 export interface Survey {
+  /** Bytes of all states. */
+  readonly used: number;
   readonly objects: Rows<ObjectRow>;
   readonly locks: Rows<LockRow>;
   readonly jobs: Rows<JobsRow>;
@@ -58,10 +60,12 @@ export interface Survey {
 
 export class ObjectSurvey {
   readonly #world: PastWorld;
+  readonly #sizes: StateSizes;
   readonly #copies: Copies;
   #before: { readonly tail: number; readonly ms: number } | undefined;
 
-  constructor(world: PastWorld) {
+  constructor(world: PastWorld, sizes: StateSizes) {
+    this.#sizes = sizes;
     this.#world = world;
     this.#copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
   }
@@ -75,14 +79,14 @@ export class ObjectSurvey {
     this.#before = now;
     const counts = await world.run(countChanges(world, before.tail, now.tail));
     world.gate.check();
-    const sections = await world.run(lastSections(world));
-    await this.#copies.follow((all) => this.#toCopy(all, sections));
+    const sizes = await this.#sizes.read();
+    await this.#copies.follow((all) => this.#toCopy(all, sizes));
     const all = listObjects(world);
     const objects = all
       .filter((object) => !isLocks(object))
       .map((object) => ({
         ...object,
-        bytes: sections.get(object.id)?.bytes ?? 0,
+        bytes: sizes.bytes.get(object.id) ?? 0,
         elements: unlessGone(() => elementsOf(this.#view(object.id))),
         changes: (1000 * (counts.get(streamOf(object.id)) ?? 0)) / Math.max(1, now.ms - before.ms),
       }))
@@ -90,6 +94,7 @@ export class ObjectSurvey {
     const table = all.find(isLocks);
     const jobs = all.filter(isJobs);
     return {
+      used: sizes.used,
       objects: firstRows(objects, OBJECTS_MAX),
       locks: firstRows(unlessGone(() => lockRows(table && this.#view(table.id))) ?? [], LOCKS_MAX),
       jobs: {
@@ -105,13 +110,13 @@ export class ObjectSurvey {
     return openView(this.#world, object) ?? this.#copies.view(object)?.object;
   }
 
-  #toCopy(all: readonly ListedObject[], sections: Sections): ListedObject[] {
+  #toCopy(all: readonly ListedObject[], sizes: Sizes): ListedObject[] {
     const isClosed = ({ id }: ListedObject): boolean => openView(this.#world, id) === undefined;
     const shown = [...all.filter(isLocks), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
     const counted: ListedObject[] = [];
     let left = COUNTED_BYTES_MAX;
     for (const object of all.filter(isClosed)) {
-      const bytes = sections.get(object.id)?.bytes ?? 0;
+      const bytes = sizes.bytes.get(object.id) ?? 0;
       if (!COUNTED_CLASSES.includes(object.type) || bytes > left) continue;
       left -= bytes;
       if (counted.push(object) === COUNTED_MAX) break;

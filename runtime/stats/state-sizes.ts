@@ -1,0 +1,134 @@
+/**
+ * The current size of every object's state, for `stats().memory`, `metrics()`, `objects()` and the dashboard.
+ * A size is known only by encoding the state. So a thread that reads these figures encodes the states in the
+ * background after they have changed, and writes nothing to the log. Other threads pay nothing.
+ */
+import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
+import type { Position } from '../log/log-entry.ts';
+import { type Procedure, pause } from '../log/procedure.ts';
+import { newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
+import { running } from '../objects/playback/running.ts';
+import type { ObjectId } from '../objects/records/record.ts';
+import type { Views } from '../objects/views.ts';
+import { lastSections } from './object-figures.ts';
+
+/** How often the tail is compared with the last measurement, and for how long after the last read. */
+const [POLL_MS, WATCH_MS] = [250, 300_000];
+/** Measuring takes at most this share of the time, after a burst of at most this duration. */
+const [TIME_SHARE, BURST_MS] = [1 / 20, 2000];
+/** How long the first blocking read, and any awaited read, waits for a measurement. */
+const [BLOCK_MS_MAX, WAIT_MS_MAX] = [100, 500];
+
+export interface Sizes {
+  /** What a checkpoint of all states would take. */
+  readonly used: number;
+  readonly bytes: ReadonlyMap<ObjectId, number>;
+}
+
+export class StateSizes {
+  readonly #views: Views;
+  #sizes: Sizes | undefined;
+  /** The tail at the start of the last complete measurement. */
+  #measuredAt: Position = -1;
+  #isMeasuring = false;
+  /** No measurement starts before this time. */
+  #nextMs = Number.NEGATIVE_INFINITY;
+  #readMs = 0;
+  #timer: Timer | undefined;
+  #hasEnded = false;
+
+  constructor(views: Views) {
+    this.#views = views;
+  }
+
+  /** The last result. Starts nothing. */
+  get latest(): Sizes {
+    return this.#sizes ?? { used: this.#views.client.memory.views.states(), bytes: new Map() };
+  }
+
+  /** Keeps the sizes current from now on. Only a read that starts the polling blocks, briefly. */
+  readSync(): Sizes {
+    // In a transaction's body or in apply(), the views are not at a position of the log.
+    if (running.length > 0 || this.#views.playback.isApplying || !this.#isOpen) return this.latest;
+    if (this.#watch()) this.#views.link.runSync(this.#catchUp(BLOCK_MS_MAX));
+    else this.#measureIfDue();
+    return this.latest;
+  }
+
+  /** As readSync, but never blocks. */
+  async read(): Promise<Sizes> {
+    if (!this.#isOpen) return this.latest;
+    this.#watch();
+    await this.#views.run(this.#catchUp(WAIT_MS_MAX));
+    return this.latest;
+  }
+
+  /** Also cancels a measurement, so that close() does not wait for it. */
+  end(): void {
+    this.#hasEnded = true;
+    clearInterval(this.#timer);
+  }
+
+  get #isOpen(): boolean {
+    return !this.#hasEnded && this.#views.gate.isOpen;
+  }
+
+  #now(): number {
+    return this.#views.client.context.now();
+  }
+
+  /** Returns whether the polling starts now. It keeps no thread alive. */
+  #watch(): boolean {
+    this.#readMs = this.#now();
+    if (this.#timer !== undefined) return false;
+    this.#timer = setInterval(() => {
+      if (this.#isOpen && this.#now() - this.#readMs < WATCH_MS) return this.#measureIfDue();
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    }, POLL_MS).unref();
+    return true;
+  }
+
+  *#catchUp(timeoutMs: number): Procedure<void> {
+    const [tail, endMs] = [this.#views.client.tail(), this.#now() + timeoutMs];
+    // A measurement that is under way may have started before the last change.
+    while (this.#isMeasuring && this.#now() < endMs) yield* pause(1);
+    if (this.#measuredAt < tail) this.#measureIfDue();
+    while (this.#isMeasuring && this.#now() < endMs) yield* pause(1);
+  }
+
+  #measureIfDue(): void {
+    const { client, link } = this.#views;
+    if (this.#isMeasuring || !this.#isOpen || this.#now() < this.#nextMs) return;
+    if (client.tail() === this.#measuredAt) return;
+    this.#isMeasuring = true;
+    // After a failure, such as a trim that overtook it, the next poll tries again.
+    link.run(this.#measure()).catch(() => {});
+  }
+
+  *#measure(): Procedure<void> {
+    const { client, checkpointer, room } = this.#views;
+    const [tail, startMs] = [client.tail(), this.#now()];
+    try {
+      this.#sizes ??= yield* this.#upperBound();
+      const bytes = yield* checkpointer.measureStates(() => this.#hasEnded);
+      if (bytes === undefined) return;
+      this.#sizes = { used: room.ofCheckpoint([...bytes.values()]), bytes };
+      this.#measuredAt = tail;
+    } finally {
+      this.#isMeasuring = false;
+      const earliestMs = Math.max(this.#nextMs, startMs - BURST_MS / TIME_SHARE);
+      this.#nextMs = earliestMs + (this.#now() - startMs) / TIME_SHARE;
+    }
+  }
+
+  /** Until the first measurement ends: the last checkpoint, plus everything that was appended after it. */
+  *#upperBound(): Procedure<Sizes> {
+    const { client, playback, room } = this.#views;
+    const newest = yield* newestCheckpoint(client, playback.loader);
+    const sections = yield* lastSections(this.#views);
+    const bytes = new Map(Array.from(sections, ([object, { bytes }]) => [object, bytes]));
+    const appended = room.free(client.tail()) - room.free(newest?.position);
+    return { used: room.ofCheckpoint([...bytes.values()]) + appended, bytes };
+  }
+}
