@@ -32,6 +32,10 @@ export const THREAD_COUNTERS = [
   'conflicts',
 ] as const;
 
+/** Indexes into `own` and `shared`. The fast path uses them, so that it calls no accessors. */
+export const APPENDS = THREAD_COUNTERS.indexOf('appends');
+export const APPENDED_BYTES = THREAD_COUNTERS.indexOf('appendedBytes');
+
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
 export type Counts = Partial<Record<ThreadCounter, number>>;
 
@@ -44,25 +48,27 @@ export function newTally(record: Float64Array): Tally {
 }
 
 class SharedTally {
-  readonly #own = new Float64Array(THREAD_COUNTERS.length);
-  #shared: Float64Array;
+  /** The counts of this tally alone. */
+  readonly own = new Float64Array(THREAD_COUNTERS.length);
+  /** The thread's record, which also has the counts of earlier threads with its index. */
+  shared: Float64Array;
 
   static {
     for (const [index, name] of THREAD_COUNTERS.entries()) {
       Object.defineProperty(SharedTally.prototype, name, {
         get(this: SharedTally): number {
-          return this.#own[index];
+          return this.own[index];
         },
         set(this: SharedTally, value: number): void {
-          this.#shared[index] += value - this.#own[index];
-          this.#own[index] = value;
+          this.shared[index] += value - this.own[index];
+          this.own[index] = value;
         },
       });
     }
   }
 
   constructor(record: Float64Array) {
-    this.#shared = record;
+    this.shared = record;
   }
 
   /** An append has ended whose time is taken. */
@@ -73,6 +79,6 @@ class SharedTally {
 
   /** Stops writing to shared memory. Call BEFORE another thread may get this thread's index. */
   detach(): void {
-    this.#shared = new Float64Array(THREAD_COUNTERS.length);
+    this.shared = new Float64Array(THREAD_COUNTERS.length);
   }
 }

@@ -65,7 +65,8 @@ export class Tango implements AsyncDisposable {
   readonly #gate: OpenGate;
   readonly #views: Views;
   readonly #follower: Follower;
-  readonly #stateSizes: StateSizes;
+  /** @internal */
+  protected readonly stateSizes: StateSizes;
   readonly #waiting: WaitingClient;
   /** What earlier tenants of this thread's index have counted. */
   readonly #countedBefore: Readonly<Record<ThreadCounter, number>>;
@@ -91,7 +92,7 @@ export class Tango implements AsyncDisposable {
     this.log = new SharedLog(link, this.#gate);
     this.#views = new Views({ link, gate: this.#gate, compactAt: handle.compactAt, types });
     this.#follower = new Follower(link.client, this.#views);
-    this.#stateSizes = new StateSizes(this.#views);
+    this.stateSizes = new StateSizes(this.#views);
     this.#waiting = {
       log: handle.registrar.path,
       attached: () => attachedTo(memory),
@@ -308,11 +309,6 @@ export class Tango implements AsyncDisposable {
     return this.#views;
   }
 
-  /** @internal */
-  protected get stateSizes(): StateSizes {
-    return this.#stateSizes;
-  }
-
   /** What a copy of the log needs of this thread. */
   #copied() {
     const { client } = this.#parts.link;
@@ -357,7 +353,7 @@ export class Tango implements AsyncDisposable {
       disk: sequencer.isKept ? diskStats(memory, this.#parts.recovered) : undefined,
       cluster: clusterStats(memory),
     };
-    return withMemory(others, client, this.#stateSizes);
+    return withMemory(others, client, this.stateSizes);
   }
 
   /**
@@ -433,7 +429,7 @@ export class Tango implements AsyncDisposable {
     removeClient(this.#waiting);
     // Changes made in this turn count as under way.
     this.#follower.end();
-    this.#stateSizes.end();
+    this.stateSizes.end();
     this.#views.close();
     if (system !== undefined) memory.threads.markClosed();
     const isDone = () => !this.#views.line.isPending && this.#stepping === 0;
@@ -445,7 +441,6 @@ export class Tango implements AsyncDisposable {
   #leave(): void {
     this.#left.abort();
     this.#follower.end();
-    this.#stateSizes.end();
     this.#views.line.leave(this.#gate.closed());
     this.#parts.link.leave();
     this.#parts.watched.leave();

@@ -6,7 +6,7 @@ import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
-import { APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
+import { APPENDED_BYTES, APPENDS, APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
@@ -65,8 +65,11 @@ export class LaneKeeper {
     let news = LOG_NEWS;
     for (let i = 0; i < streams.length; i++) news |= 1 << (streams[i] % NEWS_STREAMS);
     client.memory.views.ring(news);
-    counters.appends++;
-    counters.appendedBytes += length;
+    const { own, shared } = counters;
+    own[APPENDS]++;
+    shared[APPENDS]++;
+    own[APPENDED_BYTES] += length;
+    shared[APPENDED_BYTES] += length;
     if (begunMs !== undefined) counters.timed(client.context.now() - begunMs);
     return position;
   }

@@ -7,6 +7,7 @@
  * So an undisturbed thread asks one question for all of it. What is declined waits in the outbox.
  */
 
+import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
@@ -63,8 +64,8 @@ export class Straight {
     const { counters, memory } = this.#world.client;
     const isKnown =
       memory.threads.notices() === this.#seen &&
-      counters.appends < this.#appendsEnd &&
-      counters.appendedBytes < this.#bytesEnd;
+      counters.own[APPENDS] < this.#appendsEnd &&
+      counters.own[APPENDED_BYTES] < this.#bytesEnd;
     return isKnown || (this.#world.client.isStraight && this.#look());
   }
 
