@@ -152,8 +152,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
   }
 
   /**
-   * @internal For imports: as setIfAbsent, but the key gets the deadline in any case. The deadline is a change
-   * of its own, because the value may fill the largest change.
+   * @internal For imports: as setIfAbsent, but the key gets the deadline in any case. The deadline is a
+   * change of its own, because the value may fill the largest change.
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const own = this.keyOf(key);

@@ -245,7 +245,7 @@ class NewObjects {
     if (Object.keys(fields).length === 0) return;
     const take = async (): Promise<unknown> => {
       this.#checkUnits(line, fields);
-      const result = begun.object.take(fields);
+      const result = begun.object.take(fields, Date.now());
       if (result === EXPIRED) this.#expired++;
       return result;
     };

@@ -18,9 +18,9 @@ export const EXPIRED = Symbol('expired');
 export interface NewObject {
   /**
    * Takes a line that has fields. Settles once it is in the log, or returns EXPIRED. Throws, or rejects
-   * with, what is wrong.
+   * with, what is wrong. `nowMs` is the time since 1970.
    */
-  take(fields: Fields): unknown;
+  take(fields: Fields, nowMs: number): unknown;
   /** There are no more lines. */
   end?(): void;
 }

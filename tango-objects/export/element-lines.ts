@@ -57,11 +57,11 @@ function mapLines(which: Pick<ViewLines<AnyMap>, 'type' | 'options'>): ViewLines
       }
     },
     fill: (map) => ({
-      take(fields) {
+      take(fields, nowMs) {
         checkFields(fields, ['key', 'value'], ['expiresAt']);
         const { key, value } = fields;
         const expiresAt = fields.expiresAt === undefined ? undefined : timeOf(fields, 'expiresAt');
-        if (expiresAt !== undefined && expiresAt <= Date.now()) return EXPIRED;
+        if (expiresAt !== undefined && expiresAt <= nowMs) return EXPIRED;
         return added(map.importEntry(key, value, expiresAt), 'the map has this key already');
       },
     }),

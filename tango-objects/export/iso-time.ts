@@ -1,8 +1,8 @@
-/** Reads ISO 8601 times strictly. `new Date(text)` guesses at other forms, and turns 30 February into March. */
+/** Reads ISO 8601 times strictly. `new Date(text)` guesses, and turns 30 February into March. */
 
 const DAY = /(?<day>(?:\d{4}|[+-]\d{6})-\d\d-\d\d)/.source;
 const CLOCK = /(?:[Tt ](?<minute>\d\d:\d\d)(?::(?<second>\d\d)(?:\.(?<fraction>\d+))?)?)?/.source;
-const ZONE = / ?(?:Z|(?<sign>[+-])(?<hours>[01]\d|2[0-3]):(?<minutes>[0-5]\d))/.source;
+const ZONE = / ?(?:Z|(?<sign>[+-])(?<hours>[01]\d|2[0-3])(?::?(?<minutes>[0-5]\d))?)/.source;
 const TIME = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
 
 /** Returns the date, or a phrase that says what was expected instead of `text`. */
