@@ -22,9 +22,9 @@ import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
 const guides = suite('guides');
 
 function testIf(isInstalled: boolean, name: string, body: () => Promise<void>): void {
-  if (isInstalled) inLongRun(guides)(name, body);
-  else if (process.env.PEERS === '1') guides(name, () => assert.unreachable('it is not installed'));
-  else guides.skip(name, body);
+  const isRequired = process.env.PEERS === '1';
+  const test = isInstalled || isRequired ? inLongRun(guides) : guides.skip;
+  test(name, isInstalled ? body : () => assert.unreachable('the store is not installed'));
 }
 
 let folder = '';
@@ -355,7 +355,8 @@ testRedis('BullMQ: what jobs cannot do here is listed', async (socket, execute) 
     await (await add('logged', { deduplication: { id: 'same' } })).log('a line');
     await mail.upsertJobScheduler('nightly', { every: 1e8 });
     const children = [{ name: 'a', queueName: 'mail', opts: { jobId: 'child' } }];
-    await new FlowProducer({ connection }).add({ name: 'a', queueName: 'mail', opts: { jobId: 'parent' }, children });
+    const parent = { name: 'a', queueName: 'mail', opts: { jobId: 'parent' }, children };
+    await new FlowProducer({ connection }).add(parent);
     await mail.setGlobalConcurrency(2);
     await mail.pause();
     const priorities = Array.from({ length: 1001 }, (_, i) => ({ name: 'a', opts: { priority: i + 1 } }));

@@ -7,11 +7,11 @@ import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mergeMetrics } from '../../index.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import type { MetricsOptions } from '../watching/metrics.ts';
+import { mergeMetrics } from '../watching/metrics-text.ts';
 import { codeOf, OpenedLogs } from './opened-logs.ts';
 
 const MEGABYTE = 1_000_000;

@@ -50,6 +50,8 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Notices threads whose event loop stands.
   'runtime/objects/playback/follower.ts',
   'runtime/objects/sessions/sessions.ts',
+  // Polls the tail while a program reads the memory figures.
+  'runtime/stats/state-sizes.ts',
   // A live iteration looks at the tail again after a while.
   'runtime/log/abort.ts',
   // Looks now and then whether a program has anything else to do.
