@@ -382,6 +382,7 @@ testRedis('BullMQ: what jobs cannot do here is listed', async (socket, execute) 
       /key bull:mail:parent:dependencies/,
     ],
   );
+  assert.match(lines, /"key":"long","data".*"backoffMs":7200000/);
   await using tango = await imported(lines);
   assert.is((await tango.jobs('mail')).stats().waiting, 9);
   assert.is((await tango.jobs('ranked')).stats().waiting, 1001);

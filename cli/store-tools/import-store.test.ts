@@ -70,6 +70,7 @@ for (const [line, message] of [
   [entry(1, 1.8e15), /looks like microseconds/],
   [{ object: 'j', class: 'jobs', key: 'k', data: 0, dueAt: 1.8e9 }, /"dueAt" must be in milli/],
   [{ object: 'n', class: 'namespace', path: '/', mtime: 1.8e18 }, /"mtime" .* nanoseconds/],
+  [{ object: 'j', class: 'jobs', next: { dueAt: 1.8e9 } }, /"dueAt" must be in milli/],
   [{ tangolog: 2, end: false, lines: 0 }, /"end" must be true/],
 ] as const) {
   imports(`refuses ${JSON.stringify(line)}`, async () => {

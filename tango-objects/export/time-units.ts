@@ -21,5 +21,8 @@ export function findWrongUnit(fields: Fields): string | undefined {
     const expected = `"${name}" must be in milliseconds since 1970`;
     return `${expected}, but ${time} looks like ${other.unit}: ${other.remedy}`;
   }
-  return undefined;
+  // The successor of a job.
+  const { next } = fields;
+  const isNested = typeof next === 'object' && next !== null && 'dueAt' in next;
+  return isNested ? findWrongUnit({ dueAt: next.dueAt }) : undefined;
 }
