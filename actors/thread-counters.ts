@@ -49,7 +49,7 @@ export function newTally(record: Float64Array): Tally {
 
 class SharedTally {
   /** The counts of this tally alone. */
-  readonly own = new Float64Array(THREAD_COUNTERS.length);
+  readonly own: Float64Array = new Float64Array(THREAD_COUNTERS.length);
   /** The thread's record, which also has the counts of earlier threads with its index. */
   shared: Float64Array;
 
