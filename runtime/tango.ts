@@ -20,7 +20,6 @@ import type {
   AsyncBodyRefused,
   TransactOptions,
 } from './objects/changes/transact-options.ts';
-import { statesMax } from './objects/checkpoints/states-warning.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
 import { readChanges } from './objects/history/change-feed.ts';
 import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
@@ -32,6 +31,7 @@ import { checkDirectory, type OpenOptions } from './options/open-options.ts';
 import { notOwner, type ServedBy, serving } from './served-by.ts';
 import { settleIn } from './settle-in.ts';
 import { SharedLog } from './shared-log.ts';
+import { StateSizes } from './stats/state-sizes.ts';
 import {
   attachedTo,
   clusterStats,
@@ -39,6 +39,7 @@ import {
   diskStats,
   type TangoStats,
   unitStats,
+  withMemory,
 } from './stats/tango-stats.ts';
 import type { TangoHandle, TangoParts } from './tango-handle.ts';
 
@@ -67,6 +68,8 @@ export class Tango implements AsyncDisposable {
   readonly #gate: OpenGate;
   readonly #views: Views;
   readonly #follower: Follower;
+  /** @internal */
+  protected readonly stateSizes: StateSizes;
   readonly #waiting: WaitingClient;
   /** What earlier tenants of this thread's index have counted. */
   readonly #countedBefore: Readonly<Record<ThreadCounter, number>>;
@@ -92,6 +95,7 @@ export class Tango implements AsyncDisposable {
     this.log = new SharedLog(link, this.#gate);
     this.#views = new Views({ link, gate: this.#gate, compactAt: handle.compactAt, types });
     this.#follower = new Follower(link.client, this.#views);
+    this.stateSizes = new StateSizes(this.#views);
     this.#waiting = {
       log: handle.registrar.path,
       attached: () => attachedTo(memory),
@@ -316,14 +320,12 @@ export class Tango implements AsyncDisposable {
     return this.#gate.run(this.#parts.link.run(procedure));
   }
 
-  /** Counters, read from shared memory; those of other threads may lag behind. Never blocks. */
+  /** Counters, read from shared memory; never blocks. For `memory`, see docs/metrics.md. */
   stats(): TangoStats {
     const { memory, link } = this.#parts;
     const { client } = link;
-    link.publishCounters();
     const { sequencer } = memory;
-    const [used, limit] = [memory.views.states(), statesMax(memory)];
-    return {
+    const others = {
       log: {
         tail: client.tail(),
         decidedMark: sequencer.decidedMark(),
@@ -333,14 +335,13 @@ export class Tango implements AsyncDisposable {
       },
       thread: difference(memory.counters.read(link.thread), this.#countedBefore),
       all: memory.counters.sum(),
-      memory: { used, limit },
-      states: { bytes: used, bytesMax: limit },
       views: { position: this.#views.position, objects: this.#views.hosted.byId.size },
       busy: client.busy,
       attached: attachedTo(memory),
       disk: sequencer.isKept ? diskStats(memory, this.#parts.recovered) : undefined,
       cluster: clusterStats(memory),
     };
+    return withMemory(others, client, this.stateSizes);
   }
 
   /**
@@ -417,6 +418,7 @@ export class Tango implements AsyncDisposable {
     removeClient(this.#waiting);
     // Changes made in this turn count as under way.
     this.#follower.end();
+    this.stateSizes.end();
     this.#views.close();
     if (system !== undefined) memory.threads.markClosed();
     // The owner also waits for the replacement of a dead journal, which has to write the end of the log.
