@@ -8,6 +8,7 @@
  *
  * Every operation is O(1), and undoing it costs as much as it has changed.
  */
+import { checkStoredArray, checkStoredFields } from '../actors/unknown-format.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { SessionId } from '../runtime/objects/sessions/own-session.ts';
@@ -68,6 +69,9 @@ type SavedRequest = readonly [
   permits?: number,
   own?: number,
 ];
+
+export const SAVED_REQUEST_LENGTH = 6;
+export const RELEASED_FIELDS = ['floor', 'idle'];
 
 export class LockLines {
   readonly #places = new KeyedMap<string, Place>();
@@ -246,13 +250,18 @@ export class LockLines {
 
   /** Takes the slices of freeze(); the view has to be a fresh one. */
   restoring(end: (ended: readonly SessionId[]) => void): Restoring {
-    const take = ([lock, token, session, number, permits = 1, own = token]: SavedRequest): void => {
+    const take = (saved: SavedRequest): void => {
+      checkStoredArray('state', 'locks', saved, SAVED_REQUEST_LENGTH);
+      const [lock, token, session, number, permits = 1, own = token] = saved;
       const request = { session, number, lock, permits };
       this.add(request);
       if (this.tokenOf(request) !== undefined) this.#link(keyOf(request), { token: own });
       this.#lines.set(lock, { ...(this.#lines.get(lock) as Line), token });
     };
-    return restoringState(2, take, (ended: SessionId[], { floor, idle }: Released) => {
+    return restoringState('locks', 2, take, (ended: SessionId[], released: Released) => {
+      checkStoredArray('state', 'locks', ended);
+      checkStoredFields('state', 'locks', released, RELEASED_FIELDS);
+      const { floor, idle } = released;
       this.#floor = floor;
       this.#idle = new Map(idle);
       end(ended);

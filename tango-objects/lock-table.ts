@@ -3,6 +3,7 @@
  * If each were an object of its own, dropping an unused lock would race with requests for it. A session also
  * loses all of its locks at one place. But a thread that uses one lock plays the changes to all of them.
  */
+
 import type { TangoError } from '../actors/tango-error.ts';
 import { abortedError, invalid } from '../runtime/log/arguments.ts';
 import type { Durability } from '../runtime/log/durability.ts';
@@ -10,6 +11,7 @@ import { inTurns } from '../runtime/log/turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
+import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import type { Undo } from '../runtime/objects/base/trials.ts';
 import { isCorrupt, isFull } from '../runtime/objects/records/change-errors.ts';
@@ -29,6 +31,12 @@ export const REQUEST = 0;
 const TRY = 1;
 const GIVE_UP = 2;
 export const END_SESSION = 3;
+const OPERATIONS = new OperationTable('locks', {
+  [REQUEST]: 5,
+  [TRY]: 5,
+  [GIVE_UP]: 5,
+  [END_SESSION]: 4,
+});
 
 type AskKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
 
@@ -52,6 +60,7 @@ function operationOf(kind: AskKind, { session, number, lock, permits }: Request)
 
 /** For change feeds. */
 export function describeOperation(operation: unknown): unknown {
+  OPERATIONS.check(operation);
   const [kind, session] = operation as Operation;
   const what = ['request', 'try', 'giveUp', 'endSession'][kind];
   return { [what]: incarnationOf(session) };
@@ -73,6 +82,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   /** For change feeds: as if each lock were an object. */
   static parts(operation: unknown): [lock: string, operation: unknown][] {
+    OPERATIONS.check(operation);
     const [, , , locks] = operation as Operation;
     return [locks].flat().map((lock) => [lock as string, describeOperation(operation)]);
   }
@@ -208,6 +218,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   protected apply(operation: Operation): number | boolean {
+    OPERATIONS.check(operation);
     if (operation[0] === END_SESSION) {
       const [, session, isDead, locks] = operation;
       this.#ended.end(session, isDead);

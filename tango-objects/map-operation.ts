@@ -1,5 +1,7 @@
 /** What changes to maps look like in the log. */
+
 import { invalid } from '../runtime/log/arguments.ts';
+import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { ON_TRIAL } from '../runtime/objects/records/log-reference.ts';
 import type { MapChange } from './described-changes.ts';
 import type { KeyRange } from './key-range.ts';
@@ -18,6 +20,24 @@ export const SET_IF_VERSION_UNTIL = 8;
 export const TOUCH = 9;
 export const EXPIRE = 10;
 export const CLEAR_RANGE = 11;
+
+export const MAP_OPERATIONS = new OperationTable('map', {
+  [SET]: 3,
+  [SET_IF_ABSENT]: 3,
+  [SET_IF_VERSION]: 4,
+  [DELETE]: 2,
+  [CLEAR]: 1,
+  [RELOCATE]: 6,
+  [SET_UNTIL]: 4,
+  [SET_IF_ABSENT_UNTIL]: 4,
+  [SET_IF_VERSION_UNTIL]: 5,
+  [TOUCH]: 3,
+  [EXPIRE]: 4,
+  [CLEAR_RANGE]: 3,
+});
+
+/** The options of a range that CLEAR_RANGE may store. */
+export const RANGE_FIELDS = ['gte', 'gt', 'lte', 'lt', 'prefix', 'reverse', 'offset', 'limit'];
 
 /** Lists, not objects with named fields: they are encoded and decoded several times faster. */
 export type Operation<K> =
@@ -62,6 +82,7 @@ export type Kept = unknown;
 
 /** For change feeds. */
 export function describeOperation(operation: Operation<unknown>): MapChange {
+  MAP_OPERATIONS.check(operation);
   const [, key, value] = operation;
   switch (operation[0]) {
     case CLEAR:
@@ -85,7 +106,8 @@ export function describeOperation(operation: Operation<unknown>): MapChange {
       return { set: key, value, ifVersion: operation[3] };
     case SET_IF_VERSION_UNTIL:
       return { set: key, value, ifVersion: operation[3], expiresAt: operation[4] };
-    default:
+    case SET:
+    case RELOCATE:
       return { set: key, value };
   }
 }

@@ -1,5 +1,7 @@
 /** The state of a map in one thread: what operations do to it, and how it gets into a checkpoint and back. */
+
 import { TangoError } from '../actors/tango-error.ts';
+import { checkStoredArray } from '../actors/unknown-format.ts';
 import { invalid } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
@@ -18,6 +20,7 @@ import {
   describeOperation,
   EXPIRE,
   type Kept,
+  MAP_OPERATIONS,
   type Operation,
   SET,
   SET_IF_ABSENT,
@@ -36,6 +39,9 @@ export type StoredEntry<K> = readonly [
   version: number,
   deadline: number | undefined,
 ];
+
+/** The most elements that an entry has in a checkpoint. */
+export const MAP_ENTRY_LENGTH = 4;
 
 export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** For change feeds. With a codec, values are bytes. */
@@ -163,6 +169,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   protected apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
+    // A plain set is the hot path, and needs no call.
+    if (operation?.[0] !== SET || operation.length !== 3) MAP_OPERATIONS.check(operation);
     let deadline = NEVER;
     switch (operation[0]) {
       case SET:
@@ -194,7 +202,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
 
   /** The entry for which a checkpoint has this. */
   protected entryOf(state: unknown): StoredEntry<K> {
-    const [key, value, version, deadline] = state as StoredEntry<K>;
+    checkStoredArray('state', 'map', state, MAP_ENTRY_LENGTH);
+    const [key, value, version, deadline] = state as unknown as StoredEntry<K>;
     return [key, keep(value), version, deadline];
   }
 
@@ -213,7 +222,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     const indexes = this.#hasValues ? this.newIndexes() : undefined;
     return {
       take: (slice) => {
-        for (const state of slice as unknown[]) {
+        checkStoredArray('state', 'map', slice);
+        for (const state of slice) {
           const [key, kept, version, deadline = NEVER] = this.entryOf(state);
           entries.set(key, kept, version, deadline);
           indexes?.set(key, () => this.decoded(kept));
@@ -258,7 +268,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
         this.indexes?.clear();
         return undefined;
       default:
-        return undefined;
+        // Only another kind of map has it.
+        throw MAP_OPERATIONS.unknown(operation);
     }
   }
 

@@ -1,4 +1,5 @@
 /** How the built-in objects lay out their states: a slice for each head, then slices of elements. */
+import { checkStoredArray } from '../actors/unknown-format.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { slicesOf } from '../runtime/objects/base/sliced-object.ts';
 
@@ -13,6 +14,7 @@ export function frozenState(heads: readonly unknown[], elements: Iterable<unknow
 
 /** Reads the slices of frozenState(): `take` gets each element, and then `end` gets the heads. */
 export function restoringState<Element, Heads extends unknown[]>(
+  type: string,
   headCount: Heads['length'],
   take: (element: Element) => void,
   end: (...heads: Heads) => void,
@@ -20,8 +22,9 @@ export function restoringState<Element, Heads extends unknown[]>(
   const heads: unknown[] = [];
   return {
     take(slice) {
-      if (heads.length < headCount) heads.push(slice);
-      else for (const element of slice as Element[]) take(element);
+      if (heads.length < headCount) return void heads.push(slice);
+      checkStoredArray('state', type, slice);
+      for (const element of slice as Element[]) take(element);
     },
     end: () => end(...(heads as Heads)),
   };

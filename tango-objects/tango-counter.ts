@@ -1,5 +1,7 @@
 /** A number that threads add to, and that hands out unique numbers (Tango, section 3). */
+
 import { TangoError } from '../actors/tango-error.ts';
+import { checkStoredNumber } from '../actors/unknown-format.ts';
 import { checkInteger } from '../runtime/log/arguments.ts';
 import { ReplicatedObject } from '../runtime/objects/base/replicated-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
@@ -9,6 +11,13 @@ import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
  */
 export class TangoCounter extends ReplicatedObject<number> {
   static readonly typeName: string = 'counter';
+
+  /** For change feeds: the number that is added. */
+  static describe(operation: unknown): unknown {
+    checkStoredNumber('operation', 'counter', operation);
+    return operation;
+  }
+
   #value = 0;
 
   /** The sum of everything that was added; 0 at first. Linearizable; blocks only for an unfinished entry. */
@@ -62,6 +71,7 @@ export class TangoCounter extends ReplicatedObject<number> {
   }
 
   protected apply(n: number): number | TangoError {
+    checkStoredNumber('operation', 'counter', n);
     const sum = this.#value + n;
     if (!Number.isSafeInteger(sum)) {
       const text = `the sum would not be a safe integer: value=${this.#value}, n=${n}`;
@@ -76,7 +86,8 @@ export class TangoCounter extends ReplicatedObject<number> {
   }
 
   protected restore(state: unknown): void {
-    this.#value = state as number;
+    checkStoredNumber('state', 'counter', state);
+    this.#value = state;
   }
 
   protected override tryOut(): Undo {

@@ -1,6 +1,8 @@
 /** Ledgers with one writer each, like those of BookKeeper (TangoBK; Tango, section 6). */
+
 import { types } from 'node:util';
 import { TangoError } from '../actors/tango-error.ts';
+import { checkStoredArray, checkStoredNumber, unknownFormat } from '../actors/unknown-format.ts';
 import { nextTurn } from '../runtime/log/abort.ts';
 import {
   abortedError,
@@ -11,6 +13,7 @@ import {
 } from '../runtime/log/arguments.ts';
 import { isTurnOver } from '../runtime/log/turns.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
+import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
@@ -26,6 +29,15 @@ const APPEND = 1;
 const SEAL = 2;
 const DELETE = 3;
 const RELOCATE = 4;
+const OPERATIONS = new OperationTable('ledgers', {
+  [CREATE]: 2,
+  [APPEND]: 4,
+  [SEAL]: 2,
+  [DELETE]: 2,
+  [RELOCATE]: 4,
+});
+/** The most elements that a Saved has. */
+export const SAVED_LEDGER_LENGTH = 5;
 
 type Operation =
   | readonly [typeof CREATE, writer: number]
@@ -89,6 +101,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** For change feeds. */
   static describe(operation: unknown): unknown {
+    OPERATIONS.check(operation);
     const [kind, ledger, , bytes] = operation as Operation;
     if (kind === CREATE) return { create: true };
     if (kind === APPEND) return { append: ledger, bytes };
@@ -226,6 +239,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   protected apply(operation: Operation, at: ApplyContext): number | boolean | undefined {
+    OPERATIONS.check(operation);
     if (operation[0] === CREATE) return this.#create(operation[1]);
     const number = operation[1];
     const ledger = this.#ledgers.get(number);
@@ -255,12 +269,15 @@ export class TangoLedgers extends SlicedObject<Operation> {
   protected restoring(): Restoring {
     const ledgers = new KeyedMap<number, Ledger>();
     const take = (saved: Saved): void => {
+      checkStoredArray('state', 'ledgers', saved, SAVED_LEDGER_LENGTH);
       if (saved.length === 2) return ledgers.set(saved[0], { writer: saved[1], ...EMPTY });
+      if (saved.length !== SAVED_LEDGER_LENGTH) throw unknownFormat('state', 'type=ledgers');
       const [number, position, index, update, from] = saved;
       const { entries } = this.#own(number, ledgers.get(number) as Ledger, ledgers);
       entries.push({ position, index, update, from });
     };
-    return restoringState(1, take, (created: number) => {
+    return restoringState('ledgers', 1, take, (created: number) => {
+      checkStoredNumber('state', 'ledgers', created);
       this.#created = created;
       this.#ledgers = ledgers;
     });

@@ -1,8 +1,10 @@
 /** A list by index, like an array (Tango, section 3). */
+
 import { TangoError } from '../actors/tango-error.ts';
 import { checkFunction, checkInteger } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
+import { ANY_LENGTH, OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { CountedTree } from './counted-tree.ts';
@@ -18,6 +20,13 @@ const SET = 1;
 const INSERT = 2;
 const DELETE = 3;
 const CLEAR = 4;
+const OPERATIONS = new OperationTable('list', {
+  [APPEND]: ANY_LENGTH,
+  [SET]: 3,
+  [INSERT]: 3,
+  [DELETE]: 2,
+  [CLEAR]: 1,
+});
 
 /** Changes whose index has to be within the list as it is at the change's place in the log. */
 type AtIndex<T> =
@@ -53,6 +62,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** For change feeds. */
   static describe(operation: unknown): ListChange {
+    OPERATIONS.check(operation);
     const one = operation as Operation<unknown>;
     if (one[0] === APPEND) return { append: one.slice(1) };
     if (one[0] === CLEAR) return { clear: true };
@@ -224,6 +234,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected apply(operation: Operation<T>): unknown {
+    OPERATIONS.check(operation);
     switch (operation[0]) {
       case APPEND:
         for (let i = 1; i < operation.length; i++) this.#elements.push(keep(operation[i] as T));
@@ -245,7 +256,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected restoring(): Restoring {
     const elements = new CountedTree<Kept<T>>();
     const take = (element: T) => elements.push(keep(element));
-    return restoringState(0, take, () => {
+    return restoringState('list', 0, take, () => {
       this.#elements = elements;
     });
   }

@@ -1,6 +1,7 @@
 /** A map whose values are only in the log. */
 
 import { TangoError } from '../actors/tango-error.ts';
+import { checkStoredArray } from '../actors/unknown-format.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState } from '../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
@@ -8,12 +9,15 @@ import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { closable } from './lazy-iterator.ts';
-import { type Operation, RELOCATE, type Relocate } from './map-operation.ts';
+import { MAP_OPERATIONS, type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import type { StoredEntry } from './map-view.ts';
 import { type KeptPlace, PlacedEntries } from './placed-entries.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { allOf } from './versioned-entries.ts';
+
+/** The most elements that an entry has in a checkpoint. */
+export const LOG_MAP_ENTRY_LENGTH = 7;
 
 /**
  * Behaves and conflicts like TangoMap, but beside the keys a view holds only where in the log each value
@@ -66,7 +70,8 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    if (operation[0] !== RELOCATE) return super.apply(operation, at);
+    if (operation?.[0] !== RELOCATE) return super.apply(operation, at);
+    MAP_OPERATIONS.check(operation);
     const [, key, , position, index, update] = operation;
     this.#places.move(key, { position, index, update, from: position }, at);
     return undefined;
@@ -104,6 +109,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   protected override entryOf(state: unknown): StoredEntry<K> {
+    checkStoredArray('state', 'log-map', state, LOG_MAP_ENTRY_LENGTH);
     const [key, version, position, index, update, from, deadline] = state as [K, ...number[]];
     return [key, { position, index, update, from }, version, deadline];
   }

@@ -1,8 +1,10 @@
 /** A queue whose producers never wait for each other (Tango, section 3): first in, first out. */
+import { checkStoredNumber } from '../actors/unknown-format.ts';
 import { abortedError, checkKeys, checkSignal } from '../runtime/log/arguments.ts';
 import { inTurns } from '../runtime/log/turns.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
+import { ANY_LENGTH, OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
@@ -14,6 +16,7 @@ import { WaitingLine } from './waiting-line.ts';
 const PUSH = 0;
 const SHIFT = 1;
 const CLEAR = 2;
+const OPERATIONS = new OperationTable('queue', { [PUSH]: ANY_LENGTH, [SHIFT]: 1, [CLEAR]: 1 });
 
 type Operation<T> =
   | readonly [typeof PUSH, ...values: T[]]
@@ -42,6 +45,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** For change feeds. */
   static describe(operation: unknown): unknown {
+    OPERATIONS.check(operation);
     const [kind, ...values] = operation as Operation<unknown>;
     if (kind === PUSH) return { push: values };
     return kind === SHIFT ? { shift: true } : { clear: true };
@@ -161,6 +165,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected apply(operation: Operation<T>): Shifted<T> | undefined {
+    OPERATIONS.check(operation);
     switch (operation[0]) {
       case PUSH:
         for (let i = 1; i < operation.length; i++) this.#elements.push(keep(operation[i] as T));
@@ -182,7 +187,8 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   protected restoring(): Restoring {
     const elements: Kept<T>[] = [];
     const take = (element: T) => elements.push(keep(element));
-    return restoringState(1, take, (head: number) => {
+    return restoringState('queue', 1, take, (head: number) => {
+      checkStoredNumber('state', 'queue', head);
       this.#elements = elements;
       this.#iterated = 0;
       this.#first = this.#head = head;

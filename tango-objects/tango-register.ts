@@ -1,5 +1,6 @@
 /** One value (Tango, section 3, figure 3). */
 
+import { unknownFormat } from '../actors/unknown-format.ts';
 import { ReplicatedObject } from '../runtime/objects/base/replicated-object.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { RegisterChange } from './described-changes.ts';
@@ -18,6 +19,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
 
   /** For change feeds. */
   static describe(operation: unknown): RegisterChange {
+    checkOperation(operation);
     const [value, expected] = operation as Operation<unknown>;
     return (operation as unknown[]).length === 1 ? { set: value } : { expected, set: value };
   }
@@ -57,6 +59,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   }
 
   protected apply(operation: Operation<T>): boolean {
+    checkOperation(operation);
     if (!this.hasEffect(operation)) return false;
     this.#value = keep(operation[0]);
     return true;
@@ -77,4 +80,11 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
       this.#value = value;
     });
   }
+}
+
+/** Its operations have no code: their length tells them apart. */
+function checkOperation(operation: unknown): void {
+  const length = Array.isArray(operation) ? operation.length : 0;
+  if (length === 1 || length === 2) return;
+  throw unknownFormat('operation', `type=register, length=${length}`);
 }

@@ -1,6 +1,8 @@
 /** A set in which each member conflicts by itself. */
+
 import { checkFunction } from '../runtime/log/arguments.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
+import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import type { Undo } from '../runtime/objects/base/trials.ts';
 import type { SetChange } from './described-changes.ts';
@@ -14,6 +16,7 @@ import { allOf, TIMELESS } from './versioned-entries.ts';
 const ADD = 0;
 const DELETE = 1;
 const CLEAR = 2;
+const OPERATIONS = new OperationTable('set', { [ADD]: 2, [DELETE]: 2, [CLEAR]: 1 });
 
 type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [typeof CLEAR];
 
@@ -30,6 +33,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** For change feeds. */
   static describe(operation: unknown): SetChange {
+    OPERATIONS.check(operation);
     const [kind, value] = operation as Operation<unknown>;
     if (kind === CLEAR) return { clear: true };
     return kind === ADD ? { add: value } : { delete: value };
@@ -111,13 +115,14 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   protected apply(operation: Operation<T>): boolean | undefined {
+    OPERATIONS.check(operation);
     switch (operation[0]) {
       case CLEAR:
         this.#members.clear();
         return undefined;
       case DELETE:
         return this.#members.delete(operation[1]);
-      default:
+      case ADD:
         if (this.#members.has(operation[1])) return false;
         this.#members.set(operation[1], undefined);
         return true;
@@ -134,7 +139,7 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   protected restoring(): Restoring {
     const members = new KeyedMap<T, undefined>();
     const take = (value: T): void => members.set(value, undefined);
-    return restoringState(0, take, () => this.#members.become(members));
+    return restoringState('set', 0, take, () => this.#members.become(members));
   }
 
   protected override tryOut(): Undo {

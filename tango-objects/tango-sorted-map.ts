@@ -1,4 +1,5 @@
 /** A map in the order of its keys. */
+import { checkStoredFields } from '../actors/unknown-format.ts';
 import { invalid } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
@@ -13,7 +14,14 @@ import {
   WHOLE,
 } from './key-range.ts';
 import { MapMoment } from './map-moment.ts';
-import { CLEAR, CLEAR_RANGE, type ClearRange, type Operation } from './map-operation.ts';
+import {
+  CLEAR,
+  CLEAR_RANGE,
+  type ClearRange,
+  MAP_OPERATIONS,
+  type Operation,
+  RANGE_FIELDS,
+} from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import { RangeCursor } from './range-cursor.ts';
 import { ReplicatedMap } from './replicated-map.ts';
@@ -132,7 +140,9 @@ export class TangoSortedMap<
   }
 
   protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    if (operation[0] !== CLEAR_RANGE) return super.apply(operation, at);
+    if (operation?.[0] !== CLEAR_RANGE) return super.apply(operation, at);
+    MAP_OPERATIONS.check(operation);
+    checkStoredFields('range', 'sorted-map', operation[1], RANGE_FIELDS);
     const [from, to] = this.#ranksOf(operation);
     const before = this.indexes && this.#sorted.cursor();
     this.#sorted.deleteRanks(from, to);

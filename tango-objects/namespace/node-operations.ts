@@ -1,5 +1,7 @@
 /** What changes to nodes look like in the log, and what they do: ZooKeeper's rules. */
+
 import { TangoError, type TangoErrorCode } from '../../actors/tango-error.ts';
+import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { numbered, parentOf } from './node-path.ts';
 import { type NodeTree, newNode, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
@@ -10,6 +12,14 @@ export const DELETE = 2;
 export const CHECK = 3;
 export const MULTI = 4;
 export const END_SESSION = 5;
+
+const NODE_LENGTHS = { [CREATE]: 6, [SET]: 5, [DELETE]: 3, [CHECK]: 3 };
+const IN_MULTI = new OperationTable('namespace', NODE_LENGTHS);
+const OPERATIONS = new OperationTable('namespace', {
+  ...NODE_LENGTHS,
+  [MULTI]: 2,
+  [END_SESSION]: 3,
+});
 
 /** Matches every version. */
 export const ANY_VERSION = -1;
@@ -95,6 +105,7 @@ export interface NodeContext {
  */
 export function describeOperation(operation: unknown): unknown {
   const one = operation as Operation;
+  checkOperation(one);
   const versionOf = (version: number) => (version === ANY_VERSION ? {} : { version });
   switch (one[0]) {
     case MULTI:
@@ -111,6 +122,12 @@ export function describeOperation(operation: unknown): unknown {
     default:
       return { [one[0] === DELETE ? 'delete' : 'check']: one[1], ...versionOf(one[2]) };
   }
+}
+
+/** Throws ERR_UNSUPPORTED for an operation that this version does not know, also within a multi. */
+export function checkOperation(operation: Operation): void {
+  OPERATIONS.check(operation);
+  if (operation[0] === MULTI) for (const one of operation[1]) IN_MULTI.check(one);
 }
 
 /** The first ephemeral node that the change creates. */

@@ -44,6 +44,20 @@ export interface TreeNode extends Pick<Stat, Stored> {
   readonly creates: number;
 }
 
+/** The fields of a node in a checkpoint. */
+export const NODE_FIELDS = [
+  'path',
+  'data',
+  'owner',
+  'czxid',
+  'mzxid',
+  'pzxid',
+  'ctime',
+  'mtime',
+  'version',
+  'creates',
+];
+
 /** Paths or names, in no particular order. */
 type Names = GrowingMap<string, true>;
 

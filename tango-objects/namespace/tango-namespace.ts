@@ -1,5 +1,7 @@
 /** A tree of nodes with ZooKeeper's interface: TangoZK (Tango, section 6.3). */
+
 import { TangoError } from '../../actors/tango-error.ts';
+import { checkStoredArray, checkStoredFields } from '../../actors/unknown-format.ts';
 import { checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
@@ -28,6 +30,7 @@ import {
   ANY_VERSION,
   changeNode,
   changeNodes,
+  checkOperation,
   deleteHeld,
   describeOperation,
   END_SESSION,
@@ -41,7 +44,7 @@ import {
   Refusal,
 } from './node-operations.ts';
 import { checkPath, childOf, isNumbered, parentOf } from './node-path.ts';
-import { NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
+import { NODE_FIELDS, NodeTree, PERSISTENT, type Stat, type TreeNode } from './node-tree.ts';
 import {
   differences,
   EVERY_TYPE,
@@ -256,6 +259,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   protected apply(operation: Operation, { position }: ApplyContext): unknown {
+    checkOperation(operation);
     const events: NodeEvent[] = [];
     const result = this.#make(operation, this.#context(position, events));
     if (result instanceof Refusal || position === ON_TRIAL) return result;
@@ -270,8 +274,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   protected restoring(): Restoring {
     const tree = new NodeTree();
-    const take = (node: TreeNode): void => tree.put(node.path, node);
-    return restoringState(1, take, (ended: SessionId[]) => {
+    const take = (node: TreeNode): void => {
+      checkStoredFields('state', 'namespace', node, NODE_FIELDS);
+      tree.put(node.path, node);
+    };
+    return restoringState('namespace', 1, take, (ended: SessionId[]) => {
+      checkStoredArray('state', 'namespace', ended);
       const before = this.#tree;
       this.#tree = tree;
       this.#ended.restore(ended);

@@ -7,7 +7,9 @@
  *    may be trimmed│ kept: snapshots  │ parts of the states, and whatever │ a view starts from the states,
  *                  │ of transactions  │ is appended meanwhile             │ and plays from `covered` on
  */
+
 import { TangoError } from '../../../actors/tango-error.ts';
+import { checkStoredFields } from '../../../actors/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';
@@ -36,6 +38,8 @@ export interface CheckpointIndex extends KnownVerdicts {
   readonly sections: readonly Section[];
 }
 
+export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'sections'];
+export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
 const WHAT = 'the index of a checkpoint';
 /** How many properties come before the sections: those of KnownVerdicts. */
 const VERDICTS = 4;
@@ -66,10 +70,16 @@ export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
   }
 }
 
-/** Throws ERR_CORRUPT if the bytes are not an index. */
+/** Throws ERR_CORRUPT if the bytes are not an index, ERR_UNSUPPORTED for an unknown field. */
 export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIndex {
   const index = decodeValue(bytes) as CheckpointIndex | undefined;
-  if (hasVerdicts(index) && Array.isArray(index.sections)) return index;
+  if (hasVerdicts(index) && Array.isArray(index.sections)) {
+    checkStoredFields('checkpoint record', 'index', index, INDEX_FIELDS);
+    for (const section of index.sections) {
+      checkStoredFields('checkpoint record', 'section', section, SECTION_FIELDS);
+    }
+    return index;
+  }
   const text = `a checkpoint record is not intact: position=${position}`;
   throw new TangoError('ERR_CORRUPT', text, { position });
 }

@@ -11,8 +11,10 @@
  * follows. A state in many slices is neither encoded nor restored in one go: the thread does other work in
  * between.
  */
+
 import { crc32 } from 'node:zlib';
 import { TangoError } from '../../../actors/tango-error.ts';
+import { unknownFormat } from '../../../actors/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import { NO_BYTES, type Update } from '../records/record.ts';
@@ -48,6 +50,17 @@ export type FrozenReferences = Pick<Required<FrozenState>, 'references' | 'thaw'
 export interface Restoring {
   take(slice: unknown): void;
   end(): void;
+}
+
+/** For a state that is written as a single slice. Throws ERR_UNSUPPORTED for a second one. */
+export function restoringWhole(restore: (state: unknown) => void): Restoring {
+  const slices: unknown[] = [];
+  return {
+    take: (slice) => {
+      if (slices.push(slice) > 1) throw unknownFormat('state', `slices=${slices.length}`);
+    },
+    end: () => restore(slices[0]),
+  };
 }
 
 /** As FrozenState, but in bytes: joined, they are what encodeState() returns. Pieces may be empty. */
@@ -152,7 +165,7 @@ export class StateReader {
       const end = this.#endOfNext(rest);
       this.#needed = end;
       if (rest.length < end) break;
-      if (this.#tag === undefined) this.#tag = rest[0];
+      if (this.#tag === undefined) this.#tag = checkTag(rest[0]);
       else yield rest.subarray(LENGTH_BYTES, end);
       rest = rest.subarray(end);
     }
@@ -169,8 +182,7 @@ export class StateReader {
 
   /** Throws ERR_CORRUPT if the bytes were not a complete state. */
   checkEnd(): void {
-    const kind = this.#tag === undefined ? -1 : this.#tag & ~REFERS;
-    if (this.#restBytes === 0 && (kind === STATE || kind === HISTORY)) return;
+    if (this.#restBytes === 0 && this.#tag !== undefined) return;
     throw new TangoError('ERR_CORRUPT', 'a state is not intact');
   }
 }
@@ -236,6 +248,12 @@ export class EncodedState {
   get lowest(): Position {
     return lowestOfState(this.pieces[0]);
   }
+}
+
+function checkTag(tag: number): number {
+  const kind = tag & ~REFERS;
+  if (kind === STATE || kind === HISTORY) return tag;
+  throw unknownFormat('state', `tag=${tag}`);
 }
 
 function headOf(kind: number, lowest: Position): Uint8Array {

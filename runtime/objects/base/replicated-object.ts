@@ -20,10 +20,12 @@ import {
   joinedPieces,
   type Restoring,
   restoreState,
+  restoringWhole,
 } from './object-state.ts';
 import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
+import { notApplied, notRestored } from './view-failures.ts';
 
 /** @internal See ObjectPlayer. A symbol: every name may be taken by a class of the application. */
 export const MAY_LACK_EFFECT = Symbol();
@@ -124,13 +126,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /** Takes the slices of freeze(), or what checkpoint() returned. */
   protected restoring(): Restoring {
-    let state: unknown;
-    return {
-      take: (slice) => {
-        state = slice;
-      },
-      end: () => this.restore(state),
-    };
+    return restoringWhole((state) => this.restore(state));
   }
 
   /**
@@ -298,9 +294,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       return result;
     } catch (cause) {
       if (isTrial) throw cause;
-      const text = `apply() of ${this.name} has failed: position=${at.position}`;
-      const details = { object: this.name, position: at.position, cause };
-      this.#failure = new TangoError('ERR_CORRUPT', text, details);
+      this.#failure = notApplied(this.name, at.position, cause);
       return undefined;
     } finally {
       this.#isApplying = false;
@@ -351,7 +345,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
+  /** Throws for a failed view: it lacks changes, and a checkpoint of it would lose them for good. */
   #frozen(): FrozenBytes {
+    if (this.#failure !== undefined && this.#failure.code !== 'ERR_DROPPED') throw this.#failure;
     const what = `the state of ${this.name}`;
     const frozen = this.freeze?.();
     if (frozen === undefined) {
@@ -385,7 +381,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       try {
         if (failure === undefined) step();
       } catch (cause) {
-        failure = this.#notRestored(cause);
+        failure = notRestored(this.name, cause);
       }
     };
     return {
@@ -396,11 +392,6 @@ export abstract class ReplicatedObject<Operation = unknown> {
         this.#failure = failure;
       },
     };
-  }
-
-  #notRestored(cause: unknown): TangoError {
-    const text = `restore() of ${this.name} has failed`;
-    return new TangoError('ERR_CORRUPT', text, { object: this.name, cause });
   }
 
   /** The state in a checkpoint is as good as the history that it replaces: it also ends a failure. */
@@ -423,7 +414,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
         },
       });
     } catch (cause) {
-      this.#failure = this.#notRestored(cause);
+      this.#failure = notRestored(this.name, cause);
     }
   }
 }

@@ -7,6 +7,7 @@
  * to no object.
  */
 
+import { checkStoredFields } from '../../../actors/unknown-format.ts';
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import type { ApplyContext } from '../base/player.ts';
@@ -46,6 +47,14 @@ interface State extends Pick<Directory, 'entries' | 'dropped' | 'forgotten' | 'd
   readonly streams: number;
   readonly free: readonly ObjectId[];
 }
+
+const TYPE = 'directory';
+export const DIRECTORY_FIELDS = {
+  create: ['name', 'type', 'refers'],
+  drop: ['drop', 'trimmed'],
+  entry: ['id', 'type', 'since', 'refers'],
+  state: ['entries', 'dropped', 'forgotten', 'drops', 'streams', 'free'],
+} as const;
 
 /** Its fields are set here only, and are as of what was played. */
 export class Directory extends ReplicatedObject<NamedObject | Drop> {
@@ -106,7 +115,9 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   }
 
   protected apply(operation: NamedObject | Drop, { position }: ApplyContext): unknown {
-    if ('drop' in operation) return this.#drop(operation, position);
+    const isDrop = typeof operation === 'object' && operation !== null && 'drop' in operation;
+    checkStoredFields('operation', TYPE, operation, DIRECTORY_FIELDS[isDrop ? 'drop' : 'create']);
+    if (isDrop) return this.#drop(operation, position);
     const { name, type, refers } = operation;
     const known = this.entries.get(name);
     if (known !== undefined) return known;
@@ -123,8 +134,12 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   }
 
   protected restore(state: unknown): void {
+    checkStoredFields('state', TYPE, state, DIRECTORY_FIELDS.state);
     const before = this.entries;
     const { entries, dropped, forgotten, drops, streams, free } = state as State;
+    for (const entry of entries.values()) {
+      checkStoredFields('state', TYPE, entry, DIRECTORY_FIELDS.entry);
+    }
     this.entries = entries;
     this.dropped = dropped;
     this.forgotten = forgotten;

@@ -65,8 +65,10 @@ export class HostedObjects {
     return this.#opening.size > 0;
   }
 
-  /** Also those that are not open here. */
+  /** Also those that are not open here. Throws if the directory has failed: some may be missing from it. */
   all(): ObjectId[] {
+    const failure = (this.#world.playback.players.get(DIRECTORY_ID) as ObjectPlayer).failure();
+    if (failure !== undefined) throw failure;
     return [DIRECTORY_ID, ...Array.from(this.#world.directory.entries.values(), ({ id }) => id)];
   }
 

@@ -1,5 +1,7 @@
 /** How changes fail, and what that says about whether they are in the log. */
+
 import { TangoError } from '../../../actors/tango-error.ts';
+import { UnknownFormatError } from '../../../actors/unknown-format.ts';
 import type { Position } from './log.ts';
 
 /** Whether the log had no room, be it for an entry, a change or a checkpoint. */
@@ -19,6 +21,7 @@ export function isExit(error: unknown): boolean {
 
 /** The view can no longer be trusted. */
 export function isCorrupt(error: unknown): boolean {
+  if (error instanceof UnknownFormatError) return true;
   return error instanceof TangoError && error.code === 'ERR_CORRUPT';
 }
 

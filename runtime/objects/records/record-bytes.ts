@@ -2,7 +2,9 @@
  * Reads the fields of records as record-writer.ts writes them. The short ones check the length themselves: in
  * code that has just been loaded, a call takes as long as the rest.
  */
+
 import { TangoError } from '../../../actors/tango-error.ts';
+import { unknownFormat } from '../../../actors/unknown-format.ts';
 import type { Payload } from '../../../shared-memory/payload-copy.ts';
 import { joinWords } from '../../../shared-memory/words.ts';
 import { textOf } from '../values/known-texts.ts';
@@ -113,6 +115,11 @@ export class RecordReader {
     this.at = start + this.fields.getUint32(this.at, true);
     if (this.at > this.end) throw this.corrupt('length');
     return start;
+  }
+
+  unknown(field: 'version' | 'kind', code: number): TangoError {
+    const { position } = this;
+    return unknownFormat('record', `${field}=${code}, position=${position}`, { position });
   }
 
   corrupt(what: string): TangoError {

@@ -199,12 +199,13 @@ function commitBytes({ reads, updates }: Commit): number {
   return bytes;
 }
 
-/** Throws ERR_CORRUPT if the payload is not that of such an entry. */
+/** Throws ERR_CORRUPT if the payload is damaged, ERR_UNSUPPORTED for an unknown version or kind of record. */
 export function readBatch(from: RecordReader): RecordBatch {
   const { at: start, end, fields } = from;
   from.at = start + BATCH_HEADER_BYTES;
   if (from.at > from.end) throw from.corrupt('length');
-  if (fields.getUint8(start) !== RECORD_VERSION) throw from.corrupt('version');
+  if (fields.getUint8(start) !== RECORD_VERSION)
+    throw from.unknown('version', fields.getUint8(start));
   const writer = fields.getUint32(start + 1, true);
   const number = joinWords(fields.getUint32(start + 5, true), fields.getUint32(start + 9, true));
   const count = fields.getUint16(start + 13, true);
@@ -234,7 +235,7 @@ export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord 
     case RecordKind.CHECKPOINT:
       return { kind, index: readBytes(from) };
     default:
-      throw from.corrupt('record');
+      throw from.unknown('kind', kind);
   }
 }
 

@@ -277,10 +277,12 @@ records('an entry that is not intact is refused, whatever it holds', () => {
         return;
       }
       bytes[place] = byte;
-      assert.ok(['none', 'ERR_CORRUPT'].includes(codeOf(() => decodeBatch(bytes, 3))));
+      // The byte may now name a version or a kind of record that is unknown.
+      const allowed = ['none', 'ERR_CORRUPT', 'ERR_UNSUPPORTED'];
+      assert.ok(allowed.includes(codeOf(() => decodeBatch(bytes, 3))));
       for (const index of batch.records.keys()) {
         const code = codeOf(() => changeIn(bytes, index, 0));
-        assert.ok(['none', 'ERR_CORRUPT'].includes(code));
+        assert.ok(allowed.includes(code));
       }
     }),
   );

@@ -430,7 +430,10 @@ codec('bytes that are not intact are refused, and leave nothing behind', () => {
         decodeValue(bytes, 0, isCut ? place : bytes.length);
         assert.not(isCut);
       } catch (error) {
-        assert.is((error as TangoError).code, 'ERR_CORRUPT', inspect(error));
+        // A changed byte may be a tag that is unknown.
+        const isUnknown = !isCut && (error as TangoError).message.startsWith('unknown value');
+        const expected = isUnknown ? 'ERR_UNSUPPORTED' : 'ERR_CORRUPT';
+        assert.is((error as TangoError).code, expected, inspect(error));
       }
       expectSame(decodeValue(good), [{ a: 1 }, { a: 2 }]);
     }),

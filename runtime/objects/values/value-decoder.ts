@@ -1,5 +1,6 @@
 /** Reads values in the format of value-format.ts. Nothing that it returns refers to the bytes. */
 import { TangoError } from '../../../actors/tango-error.ts';
+import { unknownFormat } from '../../../actors/unknown-format.ts';
 import { textOf } from './known-texts.ts';
 import { Stack } from './stack.ts';
 import * as format from './value-format.ts';
@@ -55,7 +56,7 @@ export class ValueDecoder {
   }
 
   #corrupt(cause?: unknown): TangoError {
-    const text = `a value is damaged, or from a later version: offset=${this.#at}`;
+    const text = `a value is damaged: offset=${this.#at}`;
     return new TangoError('ERR_CORRUPT', text, { cause });
   }
 
@@ -120,7 +121,8 @@ export class ValueDecoder {
       case format.BYTES:
         return this.#begun(this.#binary());
       default:
-        throw this.#corrupt();
+        if (head <= format.WITH_REFERENCES || this.#at > this.#end) throw this.#corrupt();
+        throw unknownFormat('value', `tag=${head}, offset=${this.#at}`);
     }
   }
 
@@ -220,8 +222,10 @@ export class ValueDecoder {
 
   /** The result has memory of its own. */
   #binary(): object {
-    const name = format.BYTE_CLASSES[this.#byte()];
+    const number = this.#byte();
+    const name = format.BYTE_CLASSES[number];
     const length = this.#length();
+    if (name === undefined) throw unknownFormat('value', `class of bytes=${number}`);
     const from = this.#skip(length);
     const bytes = new Uint8Array(this.#bytes.subarray(from, from + length));
     if (name === 'Uint8Array') return bytes;

@@ -1,0 +1,36 @@
+/** The operations that a built-in type knows: arrays that begin with a code (docs/format.md). */
+import { type UnknownFormatError, unknownFormat } from '../../../actors/unknown-format.ts';
+
+/** For an operation that ends in any number of values. */
+export const ANY_LENGTH = Number.POSITIVE_INFINITY;
+
+export class OperationTable {
+  readonly #type: string;
+  /** By code, the most elements that an operation has, its code included. A further one is unknown, too. */
+  readonly #lengths: Readonly<Record<number, number>>;
+
+  constructor(type: string, lengths: Readonly<Record<number, number>>) {
+    this.#type = type;
+    this.#lengths = lengths;
+  }
+
+  /** Throws ERR_UNSUPPORTED for an operation that is not in the table. */
+  check(operation: unknown): void {
+    const code: unknown = Array.isArray(operation) ? operation[0] : undefined;
+    if (typeof code === 'number' && (operation as unknown[]).length <= this.#lengths[code]) return;
+    throw this.unknown(operation);
+  }
+
+  unknown(operation: unknown): UnknownFormatError {
+    return unknownOperation(this.#type, operation);
+  }
+}
+
+/** Names the code and the length, but none of the application's data. */
+function unknownOperation(type: string, operation: unknown): UnknownFormatError {
+  if (!Array.isArray(operation)) {
+    return unknownFormat('operation', `type=${type}, operation=${typeof operation}`);
+  }
+  const code = typeof operation[0] === 'number' ? operation[0] : typeof operation[0];
+  return unknownFormat('operation', `type=${type}, operation=${code}, length=${operation.length}`);
+}

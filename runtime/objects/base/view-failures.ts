@@ -1,0 +1,21 @@
+/** The errors of a view whose apply() or restore() has thrown. Every later call on the view throws them. */
+import { TangoError } from '../../../actors/tango-error.ts';
+import { UnknownFormatError } from '../../../actors/unknown-format.ts';
+import type { Position } from '../records/log.ts';
+
+export function notApplied(object: string, position: Position, cause: unknown): TangoError {
+  const details = { object, position, cause };
+  if (cause instanceof UnknownFormatError) {
+    const text = `${cause.message}, object=${object}, position=${position}`;
+    return new UnknownFormatError(text, details);
+  }
+  const text = `apply() of ${object} has failed: position=${position}`;
+  return new TangoError('ERR_CORRUPT', text, details);
+}
+
+export function notRestored(object: string, cause: unknown): TangoError {
+  if (cause instanceof UnknownFormatError) {
+    return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
+  }
+  return new TangoError('ERR_CORRUPT', `restore() of ${object} has failed`, { object, cause });
+}
