@@ -1,9 +1,11 @@
 /** `tango.objects()`: which objects there are, and how large they are. */
+
 import { TangoError } from '../../actors/tango-error.ts';
 import { keeperName } from '../../runtime/objects/base/object-type.ts';
 import { listObjects } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import { isCorrupt } from '../../runtime/objects/records/change-errors.ts';
 import type { ObjectId } from '../../runtime/objects/records/record.ts';
 import { lastSections } from '../../runtime/stats/object-figures.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
@@ -65,7 +67,7 @@ export function unlessGone<T>(read: () => T): T | undefined {
     return read();
   } catch (error) {
     const code = error instanceof TangoError && error.code;
-    if (code === 'ERR_DROPPED' || code === 'ERR_CORRUPT') return undefined;
+    if (code === 'ERR_DROPPED' || isCorrupt(error)) return undefined;
     throw error;
   }
 }
