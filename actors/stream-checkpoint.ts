@@ -55,13 +55,18 @@ export function encodeCheckpoint(
   });
 }
 
+export function isCheckpointPart(payload: Uint8Array): boolean {
+  if (payload.length < HEADER_BYTES) return false;
+  return new DataView(payload.buffer, payload.byteOffset).getUint32(0, true) === MAGIC;
+}
+
 /** Undefined when `payload` is no part of a checkpoint with K = `k` backpointers. */
 export function decodeCheckpoint(payload: Uint8Array, k: number): CheckpointPart | undefined {
-  if (payload.length < HEADER_BYTES) return undefined;
+  if (!isCheckpointPart(payload)) return undefined;
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
-  const [magic, part, parts, count] = [0, 1, 2, 3].map((i) => view.getUint32(4 * i, true));
+  const [part, parts, count] = [1, 2, 3].map((i) => view.getUint32(4 * i, true));
   const recordBytes = 8 * (1 + k);
-  if (magic !== MAGIC || part >= parts) return undefined;
+  if (part >= parts) return undefined;
   if (payload.length !== HEADER_BYTES + count * recordBytes) return undefined;
   const records: StreamRecord[] = [];
   for (let i = 0; i < count; i++) {
