@@ -1,37 +1,46 @@
-/** Which process has locked a directory, as its file there says: for messages alone. */
-import { readFileSync } from 'node:fs';
+/** Who has locked a directory, as the lock file says. Used for messages only. */
+import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { threadId } from 'node:worker_threads';
 import { TangoError } from '../../actors/tango-error.ts';
 
+/** Why a directory is locked: for an open log, or while a backup or `tangolog import` writes a store. */
+export type DirectoryUse = 'open' | 'backup' | 'import';
+
+/** Earlier versions write neither `pidNamespace`, `threadId` nor `use`. */
 export interface DirectoryHolder {
   readonly pid?: number;
   readonly host?: string;
   /** Differs between machines, and between two starts of one, where the system has a name for that. */
   readonly machine?: string;
+  /** Processes in two containers may agree in all fields above. */
+  readonly pidNamespace?: string | undefined;
+  readonly threadId?: number;
+  readonly use?: DirectoryUse;
   readonly since?: string;
 }
 
-export function thisProcess(): DirectoryHolder {
-  const since = new Date().toISOString();
-  return { pid: process.pid, host: hostname(), machine: machine(), since };
+export function thisThread(use: DirectoryUse): DirectoryHolder {
+  return { ...thisProcess(), threadId, use, since: new Date().toISOString() };
 }
 
-/** Empty for a holder whose file is missing, damaged, or closed to this process. */
-export function readHolder(path: string): DirectoryHolder {
+/** Empty if the file is missing, empty, damaged, or cannot be read. */
+export function readHolder(file: string): DirectoryHolder {
   try {
-    return JSON.parse(readFileSync(path, 'utf8')) as DirectoryHolder;
+    return { ...(JSON.parse(readFileSync(file, 'utf8')) as DirectoryHolder) };
   } catch {
     return {};
   }
 }
 
 export function lockedBy(holder: DirectoryHolder, directory: string): TangoError {
-  const { pid, host, machine: its, since } = holder;
-  const isOwn = pid === process.pid && host === hostname() && its === machine();
-  const who = isOwn ? 'already open in this process' : 'open in another process';
-  const known = Object.entries({ directory, pid, host, since }).filter(([, value]) => value);
-  const details = known.map(([name, value]) => `${name}=${value}`).join(' ');
-  return new TangoError('ERR_LOCKED', `the directory of a log is ${who}: ${details}`);
+  const { pid, host, since } = holder;
+  const isOwn = isThisProcess(holder);
+  const thread = isOwn ? threadOf(holder) : undefined;
+  const known = Object.entries({ holder: thread, directory, pid, host, since });
+  const details = known.filter(([, value]) => value).map(([name, value]) => `${name}=${value}`);
+  const text = `the directory of a log is ${stateOf(holder, isOwn)}: ${details.join(' ')}`;
+  return new TangoError('ERR_LOCKED', text);
 }
 
 export function machine(): string {
@@ -39,5 +48,38 @@ export function machine(): string {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   } catch {
     return hostname();
+  }
+}
+
+function stateOf({ pid, use }: DirectoryHolder, isOwn: boolean): string {
+  if (pid === undefined) return 'locked, and its lock file does not name the holder';
+  const where = isOwn ? 'in this process' : 'in another process';
+  if (use === 'backup') return `being written by a backup ${where}`;
+  if (use === 'import') return `being written by tangolog import ${where}`;
+  return `${isOwn ? 'already open' : 'open'} ${where}`;
+}
+
+function threadOf(holder: DirectoryHolder): string | undefined {
+  if (holder.threadId === undefined) return undefined;
+  if (holder.threadId === threadId) return 'this thread';
+  return `another thread (${holder.threadId === 0 ? 'main' : `threadId ${holder.threadId}`})`;
+}
+
+function isThisProcess(holder: DirectoryHolder): boolean {
+  const own = thisProcess();
+  const { pid, host, pidNamespace = own.pidNamespace } = holder;
+  const isHere = host === own.host && holder.machine === own.machine;
+  return isHere && pid === own.pid && pidNamespace === own.pidNamespace;
+}
+
+function thisProcess(): DirectoryHolder {
+  return { pid: process.pid, host: hostname(), machine: machine(), pidNamespace: pidNamespace() };
+}
+
+function pidNamespace(): string | undefined {
+  try {
+    return readlinkSync('/proc/self/ns/pid');
+  } catch {
+    return undefined;
   }
 }

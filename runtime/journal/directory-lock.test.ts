@@ -19,6 +19,7 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
+import { lockedBy, thisThread } from './directory-holder.ts';
 import { type DirectoryLock, holderOf, lockDirectory } from './directory-lock.ts';
 import type { LockOrder } from './testing/lock-worker.ts';
 
@@ -96,19 +97,24 @@ async function isFree(path = directory): Promise<void> {
 directoryLock('is held until it is released, by one of a process too', async () => {
   const held = await lock();
   const text = await refusal();
-  assert.match(text, /^ERR_LOCKED: .* already open in this process/);
+  assert.match(text, /^ERR_LOCKED: .* already open in this process: holder=this thread /);
   await held.release();
   await held.release();
   await isFree();
 });
 
-directoryLock('goes to one of many that ask at once', async () => {
+directoryLock('goes to one of many that ask at once, and the others name that one', async () => {
+  // What a killed process has left.
+  writeFileSync(join(directory, 'lock'), JSON.stringify({ pid: 7, host: 'elsewhere' }));
   const asked = Array.from({ length: 30 }, () => lockDirectory(directory));
   const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
   const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-  const codes = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason.code] : []));
+  const errors = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
   assert.is(held.length, 1);
-  assert.equal(new Set(codes), new Set(['ERR_LOCKED']));
+  for (const { code, message } of errors) {
+    assert.is(code, 'ERR_LOCKED');
+    assert.match(message, 'already open in this process: holder=this thread ');
+  }
   await held[0].release();
   await isFree();
 });
@@ -120,6 +126,22 @@ directoryLock('names the process that holds it, and is free once that is killed'
   assert.match(text, `directory=${directory} pid=${child.pid} host=${hostname()} since=20`);
   await kill(child);
   await isFree();
+});
+
+directoryLock('names a backup or an import that holds it', async () => {
+  for (const [use, name] of [
+    ['backup', 'a backup'],
+    ['import', 'tangolog import'],
+  ] as const) {
+    const held = await lockDirectory(directory, use);
+    assert.match(await refusal(), `being written by ${name} in this process: holder=this thread `);
+    await held.release();
+  }
+});
+
+directoryLock('does not take a process with the same pid in another container for this one', () => {
+  const { message } = lockedBy({ ...thisThread('open'), pidNamespace: 'pid:[1]' }, directory);
+  assert.match(message, 'open in another process: directory=');
 });
 
 directoryLock('is held by a process whose event loop stands', async () => {
@@ -150,7 +172,8 @@ directoryLock('is free once the thread that holds it is terminated', async () =>
     const worker = new Worker(code, { eval: true, trackUnmanagedFds });
     try {
       await within(DEADLINE_MS, 'the lock of a thread', once(worker, 'message'));
-      assert.match(await refusal(), 'already open in this process');
+      const holder = `holder=another thread (threadId ${worker.threadId})`;
+      assert.match(await refusal(), `already open in this process: ${holder} `);
     } finally {
       await worker.terminate();
     }
@@ -242,7 +265,7 @@ directoryLock('of a store is there without its file', async () => {
   const held = await lock();
   await held.holdStore();
   rmSync(join(directory, 'lock'));
-  assert.match(await refusal(), /^ERR_LOCKED: /);
+  assert.match(await refusal(), /^ERR_LOCKED: .* its lock file does not name the holder/);
   assert.ok((await holderOf(directory)) !== undefined);
   await held.release();
   assert.equal(readdirSync(directory), ['log'], 'a refused process leaves nothing');

@@ -12,24 +12,30 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
-import { lockedBy, readHolder, thisProcess } from './directory-holder.ts';
+import { type DirectoryUse, lockedBy, readHolder, thisThread } from './directory-holder.ts';
 import { type FileIdentity, leadsTo } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { STORE_NAME } from './store-file.ts';
-import { isLocked, tryLock, unlock } from './system-lock.ts';
+import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
 
 const LOCK_NAME = 'lock';
 const TRIES_MAX = 10;
 /** A reader that looks whether the store is open locks it for a few microseconds. */
 const READER_LOOKS_MAX = 1000;
+/** How often a locked file is read, a millisecond apart, until its new holder has written its name. */
+const NAME_READS_MAX = 500;
 
 /**
- * Rejects with ERR_LOCKED, whose message names the holder's process, host and since when; ERR_UNSUPPORTED
+ * Rejects with ERR_LOCKED, whose message names the holder (directory-holder.ts); ERR_UNSUPPORTED
  * where there are no locks. Waits only for a holder of an earlier version that does not answer: it is dead
  * once it has been quiet for `quietMs`. A lock keeps no process alive, and ends with the thread that has it.
  */
-export function lockDirectory(directory: string, quietMs = QUIET_MS): Promise<DirectoryLock> {
-  return retried(directory, () => take(realpathSync(directory), quietMs));
+export function lockDirectory(
+  directory: string,
+  use: DirectoryUse = 'open',
+  quietMs = QUIET_MS,
+): Promise<DirectoryLock> {
+  return retried(directory, () => take(realpathSync(directory), use, quietMs));
 }
 
 /** The process that has the store open, if any. Changes nothing there. ERR_INVALID_ARGUMENT: unreadable. */
@@ -67,13 +73,13 @@ export class DirectoryLock {
     this.#files = [file];
   }
 
-  /** AFTER the store has got its name: locks it, too. Resolves to what tells its file from others. */
-  async holdStore(): Promise<FileIdentity> {
-    const file = await open(join(this.directory, STORE_NAME), 'r+');
+  /** Locks the store's file as well, and resolves to its identity. Both survive a renaming of the file. */
+  async holdStore(name = STORE_NAME): Promise<FileIdentity> {
+    const file = await open(join(this.directory, name), 'r+');
     this.#files.push(file);
-    for (let looks = 1; !(await tryLock(file)); looks++) {
+    for (let looks = 1; !tryLock(file); looks++) {
       if (looks === READER_LOOKS_MAX) throw lockedBy({}, this.directory);
-      await new Promise((resolve) => setTimeout(resolve, 1));
+      await millisecond();
     }
     const { dev, ino } = await file.stat({ bigint: true });
     return { dev, ino };
@@ -90,11 +96,12 @@ export class DirectoryLock {
     } catch {
       // The next process uses it again.
     }
-    for (const file of files) await unlock(file).catch(() => {});
+    // All in one tick, and the store first: the next holder of the directory must not find it locked.
+    await Promise.allSettled(files.reverse().map(unlock));
   }
 }
 
-async function take(directory: string, quietMs: number): Promise<DirectoryLock> {
+async function take(directory: string, use: DirectoryUse, quietMs: number): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME);
   if (isFolderLock(path)) {
     const holder = await removeDeadFolder(path, quietMs);
@@ -104,17 +111,37 @@ async function take(directory: string, quietMs: number): Promise<DirectoryLock> 
   const lock = new DirectoryLock(directory, file);
   let isOwn = false;
   try {
-    isOwn = await tryLock(file);
-    const isFree = isOwn && !(await isLocked(join(directory, STORE_NAME)));
-    if (!isFree) throw lockedBy(readHolder(path), directory);
+    for (let reads = 1; !tryLockCleared(file); reads++) {
+      const holder = readHolder(path);
+      if (holder.pid !== undefined || reads === NAME_READS_MAX) throw lockedBy(holder, directory);
+      await millisecond();
+    }
+    isOwn = true;
     // Its last holder may have removed the file after it was opened here.
     if (!leadsTo(path, await file.stat({ bigint: true }))) throw new Error('it was just released');
+    // The holder's lock file was deleted, or the holder is releasing the directory right now.
+    if (await isLocked(join(directory, STORE_NAME))) throw lockedBy({}, directory);
     ftruncateSync(file.fd);
-    writeFileSync(file.fd, JSON.stringify(thisProcess()));
+    writeFileSync(file.fd, JSON.stringify(thisThread(use)));
     return lock;
   } catch (error) {
     if (isOwn) await lock.release();
     else await unlock(file);
     throw error;
   }
+}
+
+/**
+ * Clears the name that a killed holder has left BEFORE it locks the file: others would take that name for
+ * the new holder's. A shared lock proves that the file has no holder meanwhile.
+ */
+function tryLockCleared(file: FileHandle): boolean {
+  if (!tryLock(file, false)) return false;
+  ftruncateSync(file.fd);
+  dropLock(file);
+  return tryLock(file);
+}
+
+function millisecond(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, 1));
 }

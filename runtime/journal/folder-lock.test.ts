@@ -75,11 +75,11 @@ folderLock(
   async () => {
     if (process.platform !== 'linux') return;
     const { pid } = await startEarlier();
-    assert.match(await codeOf(lockDirectory(directory, ENDLESS_MS)), `ERR_LOCKED`);
+    assert.match(await codeOf(lockDirectory(directory, 'open', ENDLESS_MS)), `ERR_LOCKED`);
     assert.is((await holderOf(directory, ENDLESS_MS))?.pid, pid);
     await kill();
     assert.is(await holderOf(directory, ENDLESS_MS), undefined);
-    const asked = Array.from({ length: 30 }, () => lockDirectory(directory, ENDLESS_MS));
+    const asked = Array.from({ length: 30 }, () => lockDirectory(directory, 'open', ENDLESS_MS));
     const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
     const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     const codes = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason.code] : []));
@@ -107,12 +107,12 @@ folderLock('of another machine is held for as long as that touches it', async ()
   let touched = 0;
   const touches = setInterval(() => utimesSync(file, 0, ++touched), 10);
   try {
-    const answer = await codeOf(lockDirectory(directory, ENDLESS_MS));
+    const answer = await codeOf(lockDirectory(directory, 'open', ENDLESS_MS));
     assert.match(answer, /^ERR_LOCKED: .* pid=7 host=elsewhere/);
   } finally {
     clearInterval(touches);
   }
-  const held = await lockDirectory(directory, 200);
+  const held = await lockDirectory(directory, 'open', 200);
   await held.release();
 });
 

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { TangoError } from '../../actors/tango-error.ts';
+import type { DirectoryUse } from './directory-holder.ts';
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './journal-folder.ts';
@@ -19,12 +20,12 @@ export function hasStore(directory: string): boolean {
 }
 
 /** Makes the directory if need be, and locks it: ERR_LOCKED, ERR_INVALID_ARGUMENT, ERR_DISK_FULL. */
-export async function takeDirectory(directory: string): Promise<StoreDirectory> {
+export async function takeDirectory(directory: string, use: DirectoryUse): Promise<StoreDirectory> {
   const path = resolve(directory);
   loadLocks();
   try {
     makeFolder(path);
-    const lock = await lockDirectory(path);
+    const lock = await lockDirectory(path, use);
     return { path: lock.directory, lock, folder: new DiskFolder(lock.directory) };
   } catch (error) {
     const { cause } = error as Error;

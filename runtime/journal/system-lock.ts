@@ -19,7 +19,7 @@ const TAKEN = ['EAGAIN', 'EACCES', 'EBUSY'];
 const held = new Set<FileHandle>();
 
 /** False if another has the lock. A locked file stays open until unlock(). ERR_UNSUPPORTED: no locks. */
-export async function tryLock(file: FileHandle, isExclusive = true): Promise<boolean> {
+export function tryLock(file: FileHandle, isExclusive = true): boolean {
   const locks = loadLocks();
   try {
     locks.tryLock(file.fd, OFFSET, LENGTH, isExclusive);
@@ -33,10 +33,15 @@ export async function tryLock(file: FileHandle, isExclusive = true): Promise<boo
   return true;
 }
 
+/** Unlocks the file, and leaves it open. */
+export function dropLock(file: FileHandle): void {
+  if (held.delete(file)) loadLocks().unlock(file.fd, OFFSET, LENGTH);
+}
+
 /** Unlocks and closes the file. */
 export async function unlock(file: FileHandle): Promise<void> {
   // A process that is being started at this moment has the file as well, and would prolong its lock.
-  if (held.delete(file)) loadLocks().unlock(file.fd, OFFSET, LENGTH);
+  dropLock(file);
   await file.close();
 }
 
@@ -48,7 +53,7 @@ export async function isLocked(path: string): Promise<boolean> {
   });
   if (file === undefined) return false;
   try {
-    return !(await tryLock(file, false));
+    return !tryLock(file, false);
   } finally {
     await unlock(file);
   }
