@@ -19,7 +19,7 @@ export interface LogToCopy {
 
 /** Resolves to the position that the copy reaches, exclusive. */
 export async function backUp(log: LogToCopy, directory: string): Promise<Position> {
-  const { path, lock, folder } = await takeDirectory(directory);
+  const { path, lock, folder } = await takeDirectory(directory, 'backup');
   try {
     if (hasStore(path)) throw new Error('there is a store already');
     const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
