@@ -2,7 +2,7 @@
 import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
 import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
-import { FORMAT, type StoreShape } from '../../runtime/journal/store-shape.ts';
+import type { StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { grouped } from '../text/counted-words.ts';
@@ -16,7 +16,7 @@ export interface StoreReport {
   readonly fileBytes: number;
   readonly shape: StoreShape;
   /** The process that has the store open; null: there is none. What follows is known only then. */
-  readonly openIn: Omit<DirectoryHolder, 'machine'> | null;
+  readonly openIn: Pick<DirectoryHolder, 'pid' | 'host' | 'since'> | null;
   readonly log?: LogReport;
   readonly objects?: readonly ObjectReport[];
 }
@@ -44,8 +44,8 @@ export interface ObjectReport {
 /** Rejects as withStored, but not if the store is open elsewhere. */
 export async function inspectStore(directory: string): Promise<StoreReport> {
   using store = new ReadOnlyStore(directory);
-  const { shape, bytes: fileBytes } = store;
-  const facts = { directory: store.directory, format: FORMAT, fileBytes, shape };
+  const { format, shape, bytes: fileBytes } = store;
+  const facts = { directory: store.directory, format, fileBytes, shape };
   const holder = await holderOf(store.directory);
   if (holder === undefined) return { ...facts, openIn: null, ...(await contentsOf(directory)) };
   const { pid, host, since } = holder;

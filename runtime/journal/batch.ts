@@ -25,12 +25,19 @@
  * The header has a checksum of its own: it proves that the batches before were on the disk, even if the
  * records after it are torn.
  */
+
 import { crc32 } from 'node:zlib';
+import { checkEntryKind } from '../../actors/known-entries.ts';
+import { unknownFormat } from '../../actors/unknown-format.ts';
 import {
+  ENTRY_KIND_SHIFT,
+  EntryKind,
   entryFootprint,
   PAYLOAD_BYTES_WORD,
+  payloadOffset,
   STREAM_COUNT_MASK,
   STREAM_COUNT_WORD,
+  streamHeaderWords,
 } from '../../shared-memory/entry-layout.ts';
 import {
   alignUp,
@@ -59,7 +66,7 @@ const IS_RUN = 0x8000_0000 | 0;
 
 export const Absent = { JUNK: 1, TRIMMED: 2, LOST: 3 } as const;
 export type Absent = (typeof Absent)[keyof typeof Absent];
-const EARLIER = 4;
+export const EARLIER = 4;
 
 export interface BatchHead {
   /** 1 for the first one of a store. */
@@ -259,11 +266,15 @@ export class BatchReader {
           taker.trimmed(first - count);
           continue;
         }
+        if (what < Absent.JUNK || what > Absent.LOST) {
+          throw unknownFormat('record in the store', `kind=${what}, position=${position}`);
+        }
         taker.absent(position, count, what as Absent);
         position += count;
         continue;
       }
       const entryBytes = this.#entryBytes(base);
+      this.#checkKind(base, position);
       taker.entry(position++, this.#bytes, from, entryBytes);
       from += entryBytes;
     }
@@ -279,6 +290,16 @@ export class BatchReader {
 
   #numberAt(at: number): number {
     return loadPair(this.#words, at / WORD_BYTES + NUMBER);
+  }
+
+  #checkKind(base: number, position: number): void {
+    const word = this.#words[base + STREAM_COUNT_WORD];
+    const kind = word >>> ENTRY_KIND_SHIFT;
+    if (kind === EntryKind.APPLICATION || kind === EntryKind.OBJECTS) return;
+    const headers = (word & STREAM_COUNT_MASK) * streamHeaderWords(this.#backpointers);
+    const start = base * WORD_BYTES + payloadOffset(headers);
+    const end = start + this.#words[base + PAYLOAD_BYTES_WORD];
+    checkEntryKind(kind, this.#bytes.subarray(start, end), position);
   }
 
   #entryBytes(base: number): number {

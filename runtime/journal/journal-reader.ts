@@ -58,17 +58,13 @@ export class JournalReader {
 
   /** Hands all that is not trimmed to `taker`. It is on the disk then. ERR_CORRUPT with file and offset. */
   read(taker?: JournalTaker): JournalContents {
-    const { contents, last } = this.#find(taker);
-    this.#settle(last);
+    const contents = this.look(taker);
+    settle(this.#file, this.#shape, contents.end);
     return contents;
   }
 
   /** As read, but writes nothing: the last batch may be in the system's memory alone. */
   look(taker?: JournalTaker): JournalContents {
-    return this.#find(taker).contents;
-  }
-
-  #find(taker?: JournalTaker): { contents: JournalContents; last: Last | undefined } {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
     const begun = this.#begunSegments(count);
@@ -82,11 +78,9 @@ export class JournalReader {
       throw this.#damaged(this.#placeOf(segments[0], 0));
     }
     if (taker !== undefined) this.#handOut(segments, trimMark, taker);
-    if (last === undefined) {
-      return { contents: { end: EMPTY, threads: 0, window: 0, cutBytes }, last };
-    }
+    if (last === undefined) return { end: EMPTY, threads: 0, window: 0, cutBytes };
     const { batch, at } = last;
-    const contents = {
+    return {
       end: {
         segments: segments.map(({ index, first }) => ({ index, first })),
         offset: at + batch.bytes,
@@ -100,7 +94,6 @@ export class JournalReader {
       window: batch.window,
       cutBytes,
     };
-    return { contents, last };
   }
 
   #handOut(segments: readonly Found[], trimMark: number, taker: JournalTaker): void {
@@ -160,17 +153,6 @@ export class JournalReader {
     return this.#batches.tornBytesAt(from, after);
   }
 
-  /** A failed sync may have left the last batch in memory alone, so it is written again. */
-  #settle(last: Last | undefined): void {
-    if (last !== undefined) {
-      const place = this.#placeOf(last.segment, last.at);
-      const batch = this.#bytes.subarray(0, last.batch.bytes);
-      this.#file.read(batch, place);
-      writeWhole(this.#file, batch, place);
-    }
-    this.#file.sync();
-  }
-
   #damagedAfter(last: Last | undefined): TangoError {
     return this.#damaged(
       last === undefined ? placeOf(0, 0) : this.#placeOf(last.segment, last.at + last.batch.bytes),
@@ -191,6 +173,19 @@ export class JournalReader {
     this.#batches.place = place;
     this.#file.read(this.#bytes.subarray(0, bytes), place);
   }
+}
+
+/** A failed sync may have left the last batch in memory alone, so it is written again. */
+export function settle(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+  const segment = end.segments.at(-1);
+  if (segment !== undefined) {
+    const batch = new Uint8Array(
+      placeOf(segment.index, shape.segmentBytes) + end.offset - end.last,
+    );
+    file.read(batch, end.last);
+    writeWhole(file, batch, end.last);
+  }
+  file.sync();
 }
 
 function follows(batch: FoundBatch, last: FoundBatch | undefined): boolean {

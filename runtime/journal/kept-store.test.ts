@@ -47,6 +47,9 @@ async function fill(options: OpenOptions): Promise<LogMemory> {
   const memory = new LogMemory(allocateLog(checked));
   memory.layoutStore.propose(firstProjection(1, 1, sequencerActor(0)));
   await store.fill(memory, checked);
+  const { sequencer } = memory;
+  assert.is(sequencer.grantLimit(), sequencer.tail(), 'nothing is granted before the commit');
+  store.commit(memory);
   await store.close();
   return memory;
 }

@@ -1,23 +1,43 @@
-/** The owner's side of a log on disk: one process at a time opens its store, and fills the log from it. */
+/**
+ * The owner's side of a log on disk. Opening has two phases, so that a refused open changes nothing:
+ *
+ *   fill()     reads the store into memory. A new or larger store is prepared under a temporary name
+ *   commit()   once nothing can refuse the open any more: the first write to the store
+ *
+ * In between the owner holds the pen, which keeps the journal away from the file.
+ */
 
 import { randomInt } from 'node:crypto';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
+import { Pen } from '../../shared-memory/journal-pen.ts';
 import { performance } from '../../shared-memory/real-time.ts';
-import { invalid } from '../log/arguments.ts';
+import { checkSignal, invalid } from '../log/arguments.ts';
+import { untilRefused, untilTrimsKept } from '../log/kept.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter, RUN_BYTES } from './batch.ts';
 import type { FileIdentity } from './disk-folder.ts';
 import { firstWindow } from './grant-windows.ts';
 import type { JournalFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader, type JournalTaker } from './journal-reader.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
+import { type JournalContents, JournalReader, settle } from './journal-reader.ts';
+import { JournalWriter } from './journal-writer.ts';
 import { checkNotMoved } from './moved-store.ts';
 import { Refill } from './refill.ts';
 import { hasStore, type StoreDirectory, takeDirectory, unusable } from './store-directory.ts';
-import { createStore, openStore, removeUnnamed, STORE_NAME, type StoreFile } from './store-file.ts';
-import { ID_END, type StoreShape, shapeOf } from './store-shape.ts';
+import {
+  beginStore,
+  NEW_NAME,
+  nameStore,
+  openStore,
+  removeUnnamed,
+  STORE_NAME,
+  type StoreFile,
+} from './store-file.ts';
+import { StoreRewriter } from './store-rewriter.ts';
+import { grownSizes, ID_END, type StoreShape, shapeOf, upgradeFormat } from './store-shape.ts';
 
 export interface Recovered {
   /** Positions that are here again. */
@@ -29,7 +49,11 @@ export interface Recovered {
 
 export class KeptStore {
   readonly #directory: StoreDirectory;
-  readonly #store: StoreFile | undefined;
+  #store: StoreFile | undefined;
+  /** What #store holds; known after fill(). */
+  #contents: JournalContents | undefined;
+  /** Whether #store still has the temporary name. */
+  #isUnnamed = false;
   file: FileIdentity | undefined;
 
   private constructor(directory: StoreDirectory) {
@@ -45,7 +69,8 @@ export class KeptStore {
   ): Promise<KeptStore> {
     // Nothing is created for wrong options. Those of a store are checked together with its sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
-    const taken = await takeDirectory(directory);
+    checkSignal(options.signal);
+    const taken = await takeDirectory(directory, 'open');
     try {
       if (!moves) checkNotMoved(taken.folder, taken.path);
       return new KeptStore(taken);
@@ -64,7 +89,7 @@ export class KeptStore {
     const directory = this.#directory.path;
     const shape = this.#store?.shape;
     if (shape === undefined) return { ...options, directory };
-    const { logBytes, storageUnits, replicas, backpointers, entryBytesMax } = shape;
+    const { logBytes, backpointers, entryBytesMax } = shape;
     if ((options.backpointers ?? backpointers) !== backpointers) {
       throw invalid('backpointers', options.backpointers, `${backpointers}, as the store was made`);
     }
@@ -72,63 +97,132 @@ export class KeptStore {
       const range = `at least ${entryBytesMax}, as the store was made`;
       throw invalid('entryBytesMax', options.entryBytesMax, range);
     }
+    // Another number of replicas leaves the number of chains, and so the log's capacity, as it is.
+    const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
+    const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
     const made = { logBytes, storageUnits, replicas, backpointers, entryBytesMax };
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     return { ...made, ...Object.fromEntries(given), directory };
   }
 
+  /** For a move to etcd: the log is opened in memory, so the store stays as it is if the move fails. */
+  toMove(options: OpenOptions) {
+    checkOpenOptions(options);
+    return {
+      checked: checkOpenOptions({ ...options, directory: undefined, durability: undefined }),
+      fill: (memory: LogMemory, checked: LogOptions) => this.fill(memory, checked),
+      close: () => this.close(),
+    };
+  }
+
+  /** Does not change the store. */
   async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const startedMs = performance.now();
-    let store: StoreFile | undefined;
     try {
-      store = this.#storeFor(options);
-      this.file = await this.#directory.lock.holdStore();
-      const { end, cutBytes } = fillFrom(store, memory);
+      const store = this.#store ?? this.#beginNew(shapeOf(options, randomInt(ID_END)));
+      const { end, cutBytes } = (this.#contents = fillFrom(store, memory));
+      if (options.isKept) this.#grow(store, options);
+      this.file = await this.#directory.lock.holdStore(this.#isUnnamed ? NEW_NAME : STORE_NAME);
       const ms = performance.now() - startedMs;
       return { positions: end.mark - end.trimMark, cutBytes, ms };
     } catch (error) {
       throw unusable(this.#directory.path, error);
-    } finally {
-      store?.file.close();
     }
   }
 
+  /** Makes the store ready for appends. Only a failure of the disk makes it throw. */
+  commit(memory: LogMemory): void {
+    const { folder, path } = this.#directory;
+    const [store, contents] = [this.#store, this.#contents];
+    assert(store !== undefined && contents !== undefined, 'the log was filled');
+    try {
+      if (!this.#isUnnamed) removeUnnamed(folder);
+      beginAppends(store, contents, memory);
+      if (this.#isUnnamed) nameStore(folder);
+      this.#isUnnamed = false;
+      store.file.close();
+    } catch (error) {
+      throw unusable(path, error);
+    }
+  }
+
+  /** Commits, and passes the owner's pen to the journal. */
+  async startJournal(link: MailboxLink): Promise<void> {
+    const { client } = link;
+    this.commit(client.memory);
+    client.memory.journalPen.pass(client.incarnation, Pen.JOURNAL);
+    // The journal must have opened the file before open() resolves: the process may drop its rights then.
+    let hasAnswered = false;
+    const answered = (): void => {
+      hasAnswered = true;
+    };
+    // If the disk fails now, the first change reports it.
+    link.run(untilTrimsKept(client)).then(answered, answered);
+    await link.run(untilRefused(client, () => hasAnswered));
+  }
+
   async close(): Promise<void> {
-    this.#store?.file.close();
+    try {
+      this.#store?.file.close();
+      if (this.#isUnnamed) removeUnnamed(this.#directory.folder);
+    } catch {
+      // The reason for the refusal is the error to report. The next open removes the file.
+    }
     await this.#directory.lock.release();
   }
 
-  /** The store that there is; a new one if there is none, or if it was made for a smaller log. */
-  #storeFor(options: LogOptions): StoreFile {
-    const { folder } = this.#directory;
-    const store = this.#store;
-    removeUnnamed(folder);
-    const shape = shapeOf(options, randomInt(ID_END));
-    if (store === undefined) return createStore(folder, shape);
-    if (!isLarger(shape, store.shape)) return store;
-    return createStore(folder, shape, (larger) => {
+  #beginNew(shape: StoreShape): StoreFile {
+    this.#store = beginStore(this.#directory.folder, shape);
+    this.#isUnnamed = true;
+    return this.#store;
+  }
+
+  /** Copies the store into a new file if the log is larger than the one that it was made for. */
+  #grow({ file, shape }: StoreFile, options: LogOptions): void {
+    const sizes = grownSizes(shape, options);
+    if (sizes === undefined) return;
+    const larger = this.#beginNew(shapeOf(sizes, randomInt(ID_END)));
+    try {
       const copy = new StoreRewriter(larger);
-      copy.end(new JournalReader(store.file, STORE_NAME, store.shape).read(copy));
-      store.file.close();
-    });
+      copy.end(new JournalReader(file, STORE_NAME, shape).look(copy));
+    } finally {
+      file.close();
+    }
+    this.#contents = new JournalReader(larger.file, NEW_NAME, larger.shape).look();
   }
 }
 
-/** What a store holds becomes a log with a first projection. Its sequencer has to be built after that. */
+/**
+ * What a store holds becomes a log with a first projection. Its sequencer has to be built after that. Writes
+ * nothing to the store.
+ */
 export function fillFrom({ file, shape }: StoreFile, memory: LogMemory): JournalContents {
   const refill = new Refill(memory);
-  const contents = new JournalReader(file, STORE_NAME, shape).read(refill);
+  const contents = new JournalReader(file, STORE_NAME, shape).look(refill);
   const { end, threads, window } = contents;
   refill.absent(end.mark, window, Absent.JUNK);
   const tail = end.mark + window;
   refill.end(tail);
   memory.threads.numberFrom(threads);
-  const first = firstWindow(memory);
-  writeOpened(file, shape, contents, first);
-  memory.journalFigures[Figure.FILE_BYTES] = file.size();
   memory.sequencer.raiseDurableMark(tail);
-  memory.sequencer.grantBelow(tail + first);
+  // BEFORE other threads have the memory: marks the log as one on disk, and grants no position yet.
+  if (memory.sizes.isKept) memory.sequencer.grantBelow(tail);
   return contents;
+}
+
+/** AFTER fillFrom(): syncs what was read, upgrades the format, and lets the sequencer grant positions. */
+export function beginAppends(
+  { file, shape }: StoreFile,
+  contents: JournalContents,
+  memory: LogMemory,
+): void {
+  const first = firstWindow(memory);
+  settle(file, shape, contents.end);
+  writeOpened(file, shape, contents, first);
+  // AFTER that batch, which every format reads and a full disk may refuse. BEFORE any entry is appended.
+  upgradeFormat(file);
+  memory.journalFigures[Figure.FILE_BYTES] = file.size();
+  memory.sequencer.grantBelow(memory.sequencer.tail() + first);
 }
 
 /** BEFORE a thread gets a position: those that were granted before are junk now (protocol.md#durable). */
@@ -143,75 +237,4 @@ function writeOpened(
   for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
   const head = { trimMark: end.trimMark, threads, window: first };
   new JournalWriter(file, shape, end).write(batch, head);
-}
-
-/** Whether the next process might find more in the store than fits into a log of its old sizes. */
-function isLarger(shape: StoreShape, than: StoreShape): boolean {
-  const bytesOf = (one: StoreShape): number => (one.logBytes * one.storageUnits) / one.replicas;
-  const hasLarger = shape.entryBytesMax > than.entryBytesMax || shape.logBytes > than.logBytes;
-  return hasLarger || bytesOf(shape) > bytesOf(than);
-}
-
-/** Writes what a reader finds into another store: one for a larger log. */
-export class StoreRewriter implements JournalTaker {
-  readonly #to: StoreFile;
-  readonly #batch: BatchWriter;
-  #writer: JournalWriter | undefined;
-  #trimMark = 0;
-
-  constructor(to: StoreFile) {
-    this.#to = to;
-    this.#batch = new BatchWriter(to.shape.segmentBytes);
-  }
-
-  begin(trimMark: number): void {
-    this.#trimMark = trimMark;
-  }
-
-  entry(position: number, from: Uint8Array, offset: number, bytes: number): void {
-    this.#add(position, () => this.#batch.addEntry(from, offset, bytes));
-  }
-
-  absent(position: number, count: number, what: Absent): void {
-    for (let at = position; at < position + count; at++) {
-      this.#add(at, () => this.#batch.addAbsent(what));
-    }
-  }
-
-  trimmed(position: number): void {
-    const writer = this.#writer;
-    // Its entry was in a segment that is not needed any more.
-    if (writer === undefined) return;
-    // Only what earlier batches have can be named.
-    if (position >= writer.mark) this.#write(writer);
-    this.#add(position, () => this.#batch.addTrimmed(writer.mark - position));
-  }
-
-  /** AFTER the last record. */
-  end({ end, threads, window }: JournalContents): void {
-    this.#write(this.#begun(end.mark), { threads, window });
-  }
-
-  #add(position: number, add: () => boolean): void {
-    const writer = this.#begun(position);
-    if (add()) return;
-    this.#write(writer);
-    this.#batch.begin(writer.roomFor(Number.POSITIVE_INFINITY));
-    add();
-  }
-
-  #begun(position: number): JournalWriter {
-    if (this.#writer === undefined) {
-      const { file, shape } = this.#to;
-      const end = { ...EMPTY, mark: position, trimMark: this.#trimMark };
-      this.#writer = new JournalWriter(file, shape, end);
-      this.#batch.begin(this.#writer.roomFor(0));
-    }
-    return this.#writer;
-  }
-
-  #write(writer: JournalWriter, head = { threads: 0, window: 0 }): void {
-    writer.write(this.#batch, { trimMark: this.#trimMark, ...head });
-    this.#batch.begin(writer.roomFor(0));
-  }
 }

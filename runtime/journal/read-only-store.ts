@@ -12,10 +12,11 @@ import type { JournalEnd } from './journal-writer.ts';
 import { Refill } from './refill.ts';
 import { placeOf } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
-import { readShape, type StoreShape } from './store-shape.ts';
+import { readHeader, type StoreShape } from './store-shape.ts';
 
 export class ReadOnlyStore implements Disposable {
   readonly directory: string;
+  readonly format: number;
   readonly shape: StoreShape;
   readonly bytes: number;
   readonly #file: JournalFile;
@@ -29,19 +30,21 @@ export class ReadOnlyStore implements Disposable {
     try {
       this.#writtenMs = this.#lastWrittenMs();
       this.bytes = this.#file.size();
-      this.shape = readShape(this.#file, STORE_NAME);
+      const { format, shape } = readHeader(this.#file, STORE_NAME);
+      this.format = format;
+      this.shape = shape;
     } catch (error) {
       this.#file.close();
       throw error;
     }
   }
 
-  /** Rejects with ERR_LOCKED if another process has had the store open: then what was read is void. */
+  /** Rejects with ERR_LOCKED if the store has been open meanwhile: then what was read is void. */
   async checkAlone(): Promise<void> {
     const holder = await holderOf(this.directory);
     if (holder !== undefined) throw lockedBy(holder, this.directory);
     if (this.#lastWrittenMs() === this.#writtenMs) return;
-    const text = 'another process has opened the store while it was read: try again';
+    const text = 'the store was opened for writing while it was read: try again';
     throw new TangoError('ERR_LOCKED', `${text}: directory=${this.directory}`);
   }
 

@@ -2,10 +2,10 @@
 import type { JournalFile, JournalFolder } from './journal-folder.ts';
 import { writeWhole } from './journal-folder.ts';
 import { SEGMENTS_MIN, writeBlank } from './segments.ts';
-import { encodeShape, readShape, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
+import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
 export const STORE_NAME = 'log';
-const NEW_NAME = 'log.new';
+export const NEW_NAME = 'log.new';
 
 export interface StoreFile {
   readonly file: JournalFile;
@@ -17,24 +17,10 @@ export function openStore(folder: JournalFolder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
   return orClose(file, undefined, () => {
-    const shape = readShape(file, STORE_NAME);
+    const { shape } = readHeader(file, STORE_NAME);
     // The process that created it may have ended before its name was on the disk.
     folder.sync();
     return { file, shape };
-  });
-}
-
-/** An empty store, or one that `fill` fills: there is all of it, or nothing. */
-export function createStore(
-  folder: JournalFolder,
-  shape: StoreShape,
-  fill: (store: StoreFile) => void = () => {},
-): StoreFile {
-  const store = beginStore(folder, shape);
-  return orClose(store.file, folder, () => {
-    fill(store);
-    nameStore(folder);
-    return store;
   });
 }
 

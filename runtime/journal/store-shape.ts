@@ -16,9 +16,10 @@ import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
-import type { JournalFile } from './journal-folder.ts';
+import { type JournalFile, writeWhole } from './journal-folder.ts';
 
-export const FORMAT = 1;
+/** The format that this version writes. It reads all earlier formats as well. */
+export const FORMAT = 2;
 export const SHAPE_BYTES = 4096;
 /** Of the ids of stores. */
 export const ID_END = 2 ** 32;
@@ -31,6 +32,7 @@ const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
 /** Of the log's memory: what is not trimmed is at most as much, and a part of a segment is lost. */
 const SEGMENTS = 32;
+const STORAGE_UNITS_MAX = 64;
 
 export interface StoreShape {
   /** Of this store alone: seeds its checksums. */
@@ -43,6 +45,11 @@ export interface StoreShape {
   readonly replicas: number;
 }
 
+export interface StoreHeader {
+  readonly format: number;
+  readonly shape: StoreShape;
+}
+
 export function shapeOf(sizes: LogSizes, id: number): StoreShape {
   const { backpointers, entryBytesMax, logBytes, storageUnits, replicas } = sizes;
   const largest = alignUp(footprintMax(sizes) + BATCH_HEADER_BYTES, SHAPE_BYTES);
@@ -52,30 +59,75 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
   return { id, segmentBytes, backpointers, entryBytesMax, logBytes, storageUnits, replicas };
 }
 
+/**
+ * The sizes that a store needs once it is opened with `sizes`, or undefined if its `shape` is large enough.
+ * No size shrinks: the store may hold more than a smaller log could.
+ */
+export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undefined {
+  const chainsOf = (one: StoreShape | LogSizes): number => one.storageUnits / one.replicas;
+  const chains = Math.max(chainsOf(shape), chainsOf(sizes));
+  const logBytes = Math.max(shape.logBytes, sizes.logBytes);
+  const entryBytesMax = Math.max(shape.entryBytesMax, sizes.entryBytesMax);
+  const isSame = logBytes === shape.logBytes && entryBytesMax === shape.entryBytesMax;
+  if (isSame && chains === chainsOf(shape)) return undefined;
+  // The remembered sizes must be valid options.
+  const replicas = Math.min(shape.replicas, Math.floor(STORAGE_UNITS_MAX / chains));
+  return { ...sizes, logBytes, entryBytesMax, replicas, storageUnits: chains * replicas };
+}
+
 export function encodeShape(shape: StoreShape): Uint8Array {
   const block = Buffer.alloc(SHAPE_BYTES, '\n');
   MAGIC.copy(block);
-  block.writeUInt32LE(FORMAT, FORMAT_AT);
   block.write(JSON.stringify(shape), TEXT_AT);
-  block.writeUInt32LE(crc32(block.subarray(FORMAT_AT)), CHECKSUM_AT);
-  return block;
+  return withFormat(block, FORMAT);
 }
 
 /** Throws ERR_UNSUPPORTED for a later format, ERR_CORRUPT for what is no store, or is damaged. */
-export function readShape(file: JournalFile, name: string): StoreShape {
+export function readHeader(file: JournalFile, name: string): StoreHeader {
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
     throw new TangoError('ERR_CORRUPT', `no store of tangolog: file=${name}, offset=0`);
   }
-  const checksum = crc32(block.subarray(FORMAT_AT));
-  if (bytes < SHAPE_BYTES || checksum !== block.readUInt32LE(CHECKSUM_AT)) {
+  const format = bytes < SHAPE_BYTES ? undefined : formatOf(block);
+  if (format === undefined) {
     throw new TangoError('ERR_CORRUPT', `the store is damaged: file=${name}, offset=0`);
   }
-  const format = block.readUInt32LE(FORMAT_AT);
   if (format > FORMAT) {
     const text = `a later version of tangolog has written the store: file=${name}, format=${format}`;
     throw new TangoError('ERR_UNSUPPORTED', `${text}, this one reads up to ${FORMAT}: upgrade it`);
   }
-  return JSON.parse(block.toString('utf8', TEXT_AT)) as StoreShape;
+  return { format, shape: JSON.parse(block.toString('utf8', TEXT_AT)) as StoreShape };
+}
+
+/**
+ * Sets the store's format to the current one, so that earlier versions refuse it. Overwrites eight bytes of
+ * the first sector, and so needs no free space. The write is repeated for a store that already has the
+ * format: after a failed sync or a killed process, the number may be in the system's cache only.
+ */
+export function upgradeFormat(file: JournalFile): void {
+  const block = Buffer.alloc(SHAPE_BYTES);
+  file.read(block, 0);
+  writeWhole(file, withFormat(block, FORMAT).subarray(CHECKSUM_AT, TEXT_AT), CHECKSUM_AT);
+  file.sync();
+}
+
+/** undefined: the block is damaged. A block whose upgrade was interrupted still has the earlier format. */
+function formatOf(block: Buffer): number | undefined {
+  const isIntact = crc32(block.subarray(FORMAT_AT)) === block.readUInt32LE(CHECKSUM_AT);
+  if (isIntact) return block.readUInt32LE(FORMAT_AT);
+  const after = withFormat(block, FORMAT);
+  for (let format = FORMAT - 1; format > 0; format--) {
+    const before = withFormat(block, format);
+    if (block.every((byte, at) => byte === before[at] || byte === after[at])) return format;
+  }
+  return undefined;
+}
+
+/** A copy of the block with that format, and the matching checksum. */
+function withFormat(block: Buffer, format: number): Buffer {
+  const copy = Buffer.from(block);
+  copy.writeUInt32LE(format, FORMAT_AT);
+  copy.writeUInt32LE(crc32(copy.subarray(FORMAT_AT)), CHECKSUM_AT);
+  return copy;
 }

@@ -67,6 +67,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/kept-store.ts',
   'runtime/journal/store-directory.ts',
   'tango-objects/testing/opened-logs.ts',
+  'tango-objects/testing/refused-opens.ts',
   'tango-objects/testing/contract/places.ts',
   // Waits for replies until a deadline.
   'runtime/log/mailbox-link.ts',

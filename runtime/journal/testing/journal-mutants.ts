@@ -72,6 +72,18 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
+    what: 'entries are appended to a store that still has an earlier format',
+    file: STORE,
+    edits: [['upgradeFormat(file);', '']],
+    seenBy: ['tango-objects/testing/refused-open', /earlier versions refuse it/],
+  },
+  {
+    what: 'the upgrade of a format is not synced',
+    file: 'runtime/journal/store-shape',
+    edits: [['file.sync();', '']],
+    seenBy: ['runtime/journal/store-shape', /FAIL/],
+  },
+  {
     what: 'results are told before the disk has them',
     file: 'runtime/log/kept',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],

@@ -1,4 +1,5 @@
 /** Entries and shapes for tests of a store's file. */
+
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import {
   entryFootprint,
@@ -7,6 +8,8 @@ import {
   STREAM_COUNT_WORD,
   streamHeaderWords,
 } from '../../../shared-memory/entry-layout.ts';
+import type { JournalFolder } from '../journal-folder.ts';
+import { beginStore, nameStore, removeUnnamed, type StoreFile } from '../store-file.ts';
 import type { StoreShape } from '../store-shape.ts';
 
 const BACKPOINTERS = 4;
@@ -53,4 +56,22 @@ function randomPayload(random: Random, length: number, file: Uint8Array): Uint8A
   const from = random.below(file.length) & -random.pick([1, 8, 512]);
   payload.set(file.subarray(from, from + length));
   return payload;
+}
+
+/** An empty store under its final name. */
+export function createStore(folder: JournalFolder, shape: StoreShape): StoreFile {
+  const store = beginStore(folder, shape);
+  try {
+    nameStore(folder);
+  } catch (error) {
+    for (const clean of [() => store.file.close(), () => removeUnnamed(folder)]) {
+      try {
+        clean();
+      } catch {
+        // The first error counts.
+      }
+    }
+    throw error;
+  }
+  return store;
 }

@@ -8,13 +8,13 @@ import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
 import { JournalReader } from '../journal-reader.ts';
 import { EMPTY } from '../journal-writer.ts';
-import { StoreRewriter } from '../kept-store.ts';
 import { placeOf } from '../segments.ts';
-import { createStore, openStore, STORE_NAME, type StoreFile } from '../store-file.ts';
+import { openStore, STORE_NAME, type StoreFile } from '../store-file.ts';
+import { StoreRewriter } from '../store-rewriter.ts';
 import { SHAPE_BYTES } from '../store-shape.ts';
 import type { DiskFault } from './disk-calls.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
-import { entryWith, payloadFor, smallShape } from './store-entries.ts';
+import { createStore, entryWith, payloadFor, smallShape } from './store-entries.ts';
 import { StoreLife } from './store-life.ts';
 import { Collected, type Step, StoreModel } from './store-model.ts';
 

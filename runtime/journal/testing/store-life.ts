@@ -2,16 +2,17 @@
  * A process that keeps a store, on a simulated disk: it opens the file, compares what is there with a model,
  * and writes random batches.
  */
+
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter } from '../batch.ts';
 import type { JournalFile } from '../journal-folder.ts';
 import { type JournalContents, JournalReader } from '../journal-reader.ts';
 import { JournalWriter } from '../journal-writer.ts';
-import { createStore, openStore, STORE_NAME } from '../store-file.ts';
+import { openStore, STORE_NAME } from '../store-file.ts';
 import type { StoreShape } from '../store-shape.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
-import { randomEntry } from './store-entries.ts';
+import { createStore, randomEntry } from './store-entries.ts';
 import { Collected, type Content, type StoreModel } from './store-model.ts';
 
 export interface WriteOptions {

@@ -3,6 +3,7 @@
  * thread with the pen may be killed. All else is as in production: the log is filled, and the journal goes on
  * after a death, with the same code.
  */
+
 import type { Actor } from '../../../../actors/actor.ts';
 import type { LogMemory } from '../../../../actors/log-memory.ts';
 import type { ActorId } from '../../../../actors/message.ts';
@@ -15,10 +16,11 @@ import type { KeptParts } from '../../../testing/simulation/simulated-log.ts';
 import { replace } from '../../../testing/simulation/simulated-memory.ts';
 import { CallerStep } from '../../caller-step.ts';
 import { Journal } from '../../journal.ts';
-import { fillFrom } from '../../kept-store.ts';
-import { createStore, openStore } from '../../store-file.ts';
+import { beginAppends, fillFrom } from '../../kept-store.ts';
+import { openStore } from '../../store-file.ts';
 import type { StoreShape } from '../../store-shape.ts';
 import type { SimulatedDisk } from '../simulated-disk.ts';
+import { createStore } from '../store-entries.ts';
 
 const SHORTEST_MS = 0.05;
 const LONGEST_MS = 50;
@@ -63,7 +65,7 @@ export class KeptDisk implements KeptParts {
 
   fill(memory: LogMemory): void {
     const store = openStore(this.#disk) ?? createStore(this.#disk, this.#shape);
-    fillFrom(store, memory);
+    beginAppends(store, fillFrom(store, memory), memory);
     store.file.close();
   }
 

@@ -1,0 +1,69 @@
+/** Copies a store into a new file, for a log with larger sizes. */
+import { type Absent, BatchWriter } from './batch.ts';
+import type { JournalContents, JournalTaker } from './journal-reader.ts';
+import { EMPTY, JournalWriter } from './journal-writer.ts';
+import type { StoreFile } from './store-file.ts';
+
+/** Writes what a reader finds into another store: one for a larger log. */
+export class StoreRewriter implements JournalTaker {
+  readonly #to: StoreFile;
+  readonly #batch: BatchWriter;
+  #writer: JournalWriter | undefined;
+  #trimMark = 0;
+
+  constructor(to: StoreFile) {
+    this.#to = to;
+    this.#batch = new BatchWriter(to.shape.segmentBytes);
+  }
+
+  begin(trimMark: number): void {
+    this.#trimMark = trimMark;
+  }
+
+  entry(position: number, from: Uint8Array, offset: number, bytes: number): void {
+    this.#add(position, () => this.#batch.addEntry(from, offset, bytes));
+  }
+
+  absent(position: number, count: number, what: Absent): void {
+    for (let at = position; at < position + count; at++) {
+      this.#add(at, () => this.#batch.addAbsent(what));
+    }
+  }
+
+  trimmed(position: number): void {
+    const writer = this.#writer;
+    // Its entry was in a segment that is not needed any more.
+    if (writer === undefined) return;
+    // Only what earlier batches have can be named.
+    if (position >= writer.mark) this.#write(writer);
+    this.#add(position, () => this.#batch.addTrimmed(writer.mark - position));
+  }
+
+  /** AFTER the last record. */
+  end({ end, threads, window }: JournalContents): void {
+    this.#write(this.#begun(end.mark), { threads, window });
+  }
+
+  #add(position: number, add: () => boolean): void {
+    const writer = this.#begun(position);
+    if (add()) return;
+    this.#write(writer);
+    this.#batch.begin(writer.roomFor(Number.POSITIVE_INFINITY));
+    add();
+  }
+
+  #begun(position: number): JournalWriter {
+    if (this.#writer === undefined) {
+      const { file, shape } = this.#to;
+      const end = { ...EMPTY, mark: position, trimMark: this.#trimMark };
+      this.#writer = new JournalWriter(file, shape, end);
+      this.#batch.begin(this.#writer.roomFor(0));
+    }
+    return this.#writer;
+  }
+
+  #write(writer: JournalWriter, head = { threads: 0, window: 0 }): void {
+    writer.write(this.#batch, { trimMark: this.#trimMark, ...head });
+    this.#batch.begin(writer.roomFor(0));
+  }
+}
