@@ -46,7 +46,7 @@ if (ETCD_VERSION === undefined) {
 test('a new log keeps its sizes, also those that no option has named', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...USUAL, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
-  assert.equal(meta, { format: 1, ...SIZES, backpointers: 8, chains: 1 });
+  assert.equal(meta, { format: 2, ...SIZES, backpointers: 8, chains: 1 });
   const { logBytes } = USUAL;
   assert.equal(await sizesWith('new', { logBytes }), { ...USUAL, backpointers: 8 });
   assert.is(await sizesWith('new', { backpointers: 4 }), 'ERR_INVALID_ARGUMENT');

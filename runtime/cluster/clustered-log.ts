@@ -1,10 +1,14 @@
 /** The owner's side of a log that follows a cluster's: joins the cluster, and takes the sizes of all. */
-import type { LogMemory } from '../../actors/log-memory.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import { firstIncarnation, processAfter } from '../../shared-memory/process-table.ts';
 import { invalid } from '../log/arguments.ts';
+import { allocateOrAdvise } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import { type ClusterOptions, joinCluster } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
+import type { ShapeCheck } from './etcd/prefix.ts';
 
 /** Structured-cloneable: what the gateway's thread needs to speak for this process. */
 export interface ClusterMembership extends ClusterOptions {
@@ -20,19 +24,37 @@ export function checkClustered(options: OpenOptions): void {
   checkEtcdOptions(checkUsual(options).etcd);
 }
 
-/** The result is what openWith() needs. If it rejects, nothing was written to the cluster. */
+/**
+ * The result is what openWith() needs. Options, memory and the signal are checked BEFORE the log is created
+ * or upgraded, so that a refusal leaves etcd as it was. After such a change the signal no longer counts.
+ */
 export async function joinLog(options: OpenOptions) {
   const { etcd, sessionTimeoutMs, ...usual } = checkUsual(options);
   const { replicas } = usual;
   const own = usual.storageUnits / replicas;
   const given = { ...options, chains: options.storageUnits === undefined ? undefined : own };
   const first = { ...usual, chains: own };
-  const { process, shape } = await joinCluster({ etcd, sessionTimeoutMs }, first, given);
-  const { processesBefore = 0, logBytes, entryBytesMax, backpointers, chains = 1 } = shape;
-  const numbered = firstIncarnation(processAfter(processesBefore, process));
+  let { signal } = options;
+  let prepared: { readonly sizes: OpenOptions; readonly buffers: LogBuffers } | undefined;
+  const prepare: ShapeCheck = (
+    { logBytes, entryBytesMax, backpointers, chains = 1 },
+    willChange,
+  ) => {
+    const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
+    const checked = checkOpenOptions({ ...options, ...sizes, signal });
+    // It is called again if another process was faster.
+    if (!isDeepStrictEqual(prepared?.sizes, sizes)) {
+      prepared = { sizes, buffers: allocateOrAdvise(checked) };
+    }
+    if (willChange) signal = undefined;
+  };
+  const { process, shape } = await joinCluster({ etcd, sessionTimeoutMs }, first, given, prepare);
+  assert(prepared !== undefined, 'a process that has joined has prepared its memory');
+  const numbered = firstIncarnation(processAfter(shape.processesBefore ?? 0, process));
   return {
     cluster: { etcd, sessionTimeoutMs, process },
-    options: { ...options, logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas },
+    options: { ...options, ...prepared.sizes, signal },
+    buffers: prepared.buffers,
     fill: ({ threads }: LogMemory): undefined => void threads.numberFrom(numbered),
   };
 }

@@ -9,6 +9,7 @@
  *      | streams, 32 bit each · payload                                |
  *      +---------------------------------------------------------------+
  */
+import { TRIM_BYTES } from '../../actors/known-entries.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { PlacedEntry } from '../../shared-memory/lane.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -53,7 +54,8 @@ export function* decodeEntries(bytes: Uint8Array): Generator<ClusterEntry, void>
   for (let at = 0; at < bytes.length; ) {
     const payloadBytes = view.getUint32(at, true);
     const streamCount = view.getUint16(at + 4, true);
-    const kind = view.getUint8(at + 6) as EntryKind;
+    // With the reserved byte: a flag in it makes the kind an unknown one.
+    const kind = view.getUint16(at + 6, true) as EntryKind;
     const writer = view.getUint32(at + 8, true);
     const sequence = view.getFloat64(at + 12, true);
     const streams: number[] = [];
@@ -66,9 +68,6 @@ export function* decodeEntries(bytes: Uint8Array): Generator<ClusterEntry, void>
     yield { kind, writer, sequence, streams, payload: bytes.subarray(start, at) };
   }
 }
-
-/** No part of a stream checkpoint is as short. */
-const TRIM_BYTES = 8;
 
 /** Trims one position in every process that gets to this entry, also in those that join later. */
 export function trimEntryOf(position: Position): Uint8Array {

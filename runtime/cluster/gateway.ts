@@ -6,6 +6,7 @@
  * So every process counts the same positions. There are no tokens to lose, and no holes: whatever happens to
  * this thread, the log is the beginning of the cluster's, and a successor goes on from its tail.
  */
+
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import type { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
@@ -15,6 +16,7 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import type { Counts } from '../../actors/thread-counters.ts';
+import { UnknownFormatError, unknownFormat } from '../../actors/unknown-format.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import { processAfter, type Survivors } from '../../shared-memory/process-table.ts';
@@ -41,6 +43,8 @@ const TIMER_PLAY = -3;
 const TIMER_LOOK = -4;
 /** Until what threads still need is looked at again, or what did not work is tried again. */
 const AGAIN_MS = 20;
+/** Of the JSON in which a process lists its living threads. */
+export const SURVIVORS_FIELDS: readonly string[] = ['upTo', 'living'];
 
 interface GatewayThread {
   readonly thread: ThreadIndex;
@@ -122,7 +126,9 @@ export class Gateway implements Actor, ClusterListener {
     if (this.#client.memory.processes?.isCutOff()) this.lapsed();
     // The gateway before this one may have died before it did what the last entry says.
     const tail = this.#client.tail();
-    const end = await log.follow(this, Math.max(0, tail - 1));
+    const end = await log.follow(this, Math.max(0, tail - 1)).catch((error: unknown) => {
+      throw this.#end ?? error;
+    });
     if (end < tail || this.#isAnother) {
       const text = 'etcd does not have what this process has read from it: open the log again';
       this.ended(new TangoError('ERR_CLUSTER', text));
@@ -208,10 +214,12 @@ export class Gateway implements Actor, ClusterListener {
     const { processesBefore = 0 } = log.shape;
     const living = new Map<number, Survivors | undefined>();
     for (const [process, said] of alive) {
-      living.set(
-        processAfter(processesBefore, process),
-        said === '' ? undefined : JSON.parse(said),
-      );
+      const survivors: Survivors | undefined = said === '' ? undefined : JSON.parse(said);
+      const field = Object.keys(survivors ?? {}).find((one) => !SURVIVORS_FIELDS.includes(one));
+      if (field !== undefined) {
+        return this.#refuse(unknownFormat('value in etcd', `type=live, field=${field}`));
+      }
+      living.set(processAfter(processesBefore, process), survivors);
     }
     this.#client.memory.processes?.setLiving(living);
     this.#ended.heard(alive.get(log.process) ?? '');
@@ -232,6 +240,14 @@ export class Gateway implements Actor, ClusterListener {
   ended(error: Error): void {
     this.#end = error;
     this.#sender.end(error);
+  }
+
+  /** The cluster has something that this version cannot interpret: the log ends in this process. */
+  #refuse(error: UnknownFormatError): void {
+    this.ended(error);
+    this.#waiting.fail(error);
+    void this.#log?.close();
+    this.#wake();
   }
 
   #look(): void {
@@ -293,6 +309,8 @@ export class Gateway implements Actor, ClusterListener {
       done: (isDone) => ended(isDone !== false),
       failed: (error) => {
         if (!(error instanceof TangoError)) throw error;
+        // It stays under way, so nothing after the unknown entry is ever placed.
+        if (error instanceof UnknownFormatError) return this.#refuse(error);
         ended(false);
       },
     });

@@ -1,5 +1,6 @@
 /** Brings the log of this process to where the cluster's is. */
 
+import { checkEntryKind } from '../../actors/known-entries.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { trimPosition, trimPrefix } from '../log/chain.ts';
 import { Deadline } from '../log/deadline.ts';
@@ -90,6 +91,7 @@ export class LogFollower {
       if (bytes === undefined) yield* this.#goTo(position);
       else {
         for (const entry of decodeEntries(bytes)) {
+          checkEntryKind(entry.kind, entry.payload, position);
           yield* this.#placer.place(position++, entry);
           const trimmed = trimmedBy(entry);
           if (trimmed !== undefined) yield* trimPosition(this.#client, trimmed);

@@ -86,7 +86,10 @@ export interface OpenOptions {
    * loses its locks.
    */
   readonly etcd?: EtcdOptions | undefined;
-  /** Raised before the actor threads serve: nothing is opened, ERR_ABORTED. */
+  /**
+   * Aborting during startup cancels `open()` with ERR_ABORTED, and nothing is changed. With `etcd` it has no
+   * effect once this call has created, upgraded or moved the log there.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -1,9 +1,10 @@
 /** Reads what is in the log now: which processes live, where it begins, and its batches in order. */
+import { checkStoredFields } from '../../../actors/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
-import { type Base, type BatchName, fromValue } from './log-keys.ts';
+import { BASE_FIELDS, type Base, type BatchName, fromValue } from './log-keys.ts';
 import type { Message } from './protobuf.ts';
 
 /** Keys in an answer: etcd looks up their values too, though it does not send them. */
@@ -37,8 +38,11 @@ interface Contents {
   readonly kept: readonly KeptBatch[] | undefined;
 }
 
+/** Throws ERR_UNSUPPORTED for a field that is unknown: a later format stops running processes in that way. */
 export function baseOf({ value, createRevision, modRevision }: Found): KnownBase {
-  return { ...fromValue<Base>(value), createRevision, modRevision };
+  const base = fromValue<Base>(value);
+  checkStoredFields('value in etcd', 'begin', base, BASE_FIELDS);
+  return { ...base, createRevision, modRevision };
 }
 
 /** `known`: how many batches, of all that there have ever been, the caller has seen. */

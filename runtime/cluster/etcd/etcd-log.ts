@@ -16,7 +16,7 @@ import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 import { Follower } from './follower.ts';
 import { Membership, takeNumber } from './membership.ts';
-import { checkVersion, enterPrefix, readShape } from './prefix.ts';
+import { checkVersion, enterPrefix, FORMAT, readMeta, type ShapeCheck } from './prefix.ts';
 import { SharedRead } from './shared-read.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -42,10 +42,11 @@ export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   first: ClusterShape,
   given: GivenSizes = first,
+  check: ShapeCheck = () => {},
 ): Promise<Joined> {
   return withClient(etcd, async (client) => {
     await checkVersion(client);
-    const shape = await enterPrefix(client, first, given);
+    const shape = await enterPrefix(client, first, given, check);
     const process = await takeNumber(client, sessionTimeoutMs);
     client.close();
     return { process, shape };
@@ -57,11 +58,17 @@ export function openClusterLog(
   process: number,
 ): Promise<ClusterLog> {
   return withClient(etcd, async (client) => {
-    const shape = await readShape(client);
-    if (shape === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
+    const meta = await readMeta(client);
+    if (meta === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
+    if (meta.format < FORMAT) {
+      throw new EtcdFailure(
+        'refused',
+        'etcd was restored to an earlier format: open the log again',
+      );
+    }
     await checkVersion(client);
     const membership = await Membership.resume(client, sessionTimeoutMs, process);
-    return new EtcdLog(client, shape, membership);
+    return new EtcdLog(client, meta.shape, membership);
   });
 }
 

@@ -12,6 +12,8 @@ export interface Base {
 
 export const FIRST_BASE: Base = { revision: 0, position: 0, batches: 0 };
 
+export const BASE_FIELDS: readonly string[] = Object.keys(FIRST_BASE);
+
 export interface Meta extends ClusterShape {
   readonly format: number;
 }
@@ -35,6 +37,8 @@ export class LogKeys {
   readonly origin: string;
   readonly head: string;
   readonly base: string;
+  /** Where format 1 has the base. Processes of that format stop following the log once the key is gone. */
+  readonly baseOfFormat1: string;
   readonly all: KeyRange;
   readonly followed: KeyRange;
   readonly batches: KeyRange;
@@ -49,7 +53,8 @@ export class LogKeys {
     this.copy = `${prefix}/copy`;
     this.origin = `${prefix}/origin`;
     this.head = `${this.#log}head`;
-    this.base = `${this.#log}base`;
+    this.base = `${this.#log}begin`;
+    this.baseOfFormat1 = `${this.#log}base`;
     // The character after a slash is 0, and the one after 9 is a colon.
     this.all = { key: `${prefix}/`, rangeEnd: `${prefix}0` };
     this.followed = { key: this.#log, rangeEnd: `${prefix}/log0` };

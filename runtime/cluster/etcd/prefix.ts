@@ -4,10 +4,11 @@ import type { ClusterShape, GivenSizes } from './cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { type EtcdFailure, Status } from './etcd-failure.ts';
 import { STATUS, Target } from './etcd-messages.ts';
+import { upgradeFormat } from './format-upgrade.ts';
 import { FIRST_BASE, fromValue, type LogKeys, type Meta, toValue } from './log-keys.ts';
 
 /** Of the keys and what they hold; runtime/cluster/README.md has them. */
-export const FORMAT = 1;
+export const FORMAT = 2;
 /** Of logs whose `meta` does not say it: some were begun like that. Never changes. */
 const UNSAID = { entryBytesMax: 2 ** 16, logBytes: 2 ** 28, backpointers: 4, chains: 1 } as const;
 const SIZES = ['entryBytesMax', 'logBytes', 'backpointers', 'chains'] as const;
@@ -32,17 +33,48 @@ export async function checkVersion(client: EtcdClient): Promise<void> {
   throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
-/** The log's shape; begins one if there is nothing. Throws if there is something else, or not as `given`. */
+interface StoredMeta {
+  readonly format: number;
+  readonly shape: ClusterShape;
+  readonly modRevision: number;
+}
+
+/** Throws to refuse a log of that shape. `willChange`: the log is about to be created or upgraded. */
+export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
+
+/**
+ * The log's shape. Creates the log if the prefix is empty, and upgrades one of an earlier format. Throws,
+ * BEFORE it writes anything, if the prefix has something else, if the sizes are not as `given`, or if `check`
+ * throws.
+ */
 export async function enterPrefix(
   client: EtcdClient,
   first: ClusterShape,
   given: GivenSizes,
+  check: ShapeCheck,
 ): Promise<ClusterShape> {
-  const { keys } = client;
-  const known = await readShape(client, given);
-  if (known !== undefined) return known;
   const { entryBytesMax, logBytes, backpointers, chains = UNSAID.chains } = first;
-  const shape = { entryBytesMax, logBytes, backpointers, chains };
+  let meta = await readMeta(client, given);
+  if (meta === undefined) {
+    const shape = { entryBytesMax, logBytes, backpointers, chains };
+    check(shape, true);
+    if (await createLog(client, shape)) return shape;
+    // Another process has begun it meanwhile, or an earlier attempt whose answer was lost.
+    meta = await readMeta(client, given);
+  }
+  // If the upgrade finds that the log has changed meanwhile, the next round sees how.
+  for (; meta !== undefined; meta = await readMeta(client, given)) {
+    const { format, shape, modRevision } = meta;
+    check(shape, format < FORMAT);
+    if (format === FORMAT) return shape;
+    await upgradeFormat(client, modRevision, { format: FORMAT, ...shape });
+  }
+  throw foreign(client.keys);
+}
+
+/** False: the prefix is not empty. */
+async function createLog(client: EtcdClient, shape: ClusterShape): Promise<boolean> {
+  const { keys } = client;
   const { succeeded } = await client.transact({
     // Holds for every key under the prefix, and so only if there is none.
     compare: [{ target: Target.CREATE, ...keys.all, createRevision: 0 }],
@@ -51,14 +83,14 @@ export async function enterPrefix(
       { put: { key: keys.base, value: toValue(FIRST_BASE) } },
     ],
   });
-  if (succeeded) return shape;
-  // Another process has begun it meanwhile, or an earlier attempt whose answer was lost.
-  const made = await readShape(client, given);
-  if (made === undefined) throw foreign(keys);
-  return made;
+  return succeeded;
 }
 
-export async function readShape(client: EtcdClient, given: GivenSizes = {}) {
+/** undefined: the prefix has no log. */
+export async function readMeta(
+  client: EtcdClient,
+  given: GivenSizes = {},
+): Promise<StoredMeta | undefined> {
   const { keys } = client;
   const [found] = (await client.transact({ success: [{ range: { key: keys.meta } }] })).found;
   if (found === undefined) return undefined;
@@ -76,7 +108,7 @@ export async function readShape(client: EtcdClient, given: GivenSizes = {}) {
     const text = `${what} must be that of the log in etcd, ${known[name]}: ${what}=${given[name]}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text} prefix=${prefix}`);
   }
-  return known;
+  return { format, shape: known, modRevision: found.modRevision };
 }
 
 function metaOf(value: Uint8Array): Meta | undefined {

@@ -67,6 +67,10 @@ export class EtcdAdmin {
     return responses[0].range!.kvs.map(({ key }) => key);
   }
 
+  async delete(key: string): Promise<void> {
+    await this.#client.call(TXN, { success: [{ delete: { key } }] });
+  }
+
   async deleteAll(prefix: string): Promise<void> {
     const range = { key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` };
     await this.#client.call(TXN, { success: [{ delete: range }] });

@@ -153,7 +153,7 @@ refusals('knows which versions may answer a read from an old state', async () =>
 });
 
 test('refuses a prefix that has something else, and writes nothing', async () => {
-  const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":2}' };
+  const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":3}' };
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
     const [prefix] = key.split('/');

@@ -1,6 +1,11 @@
 /** The shared memory of a new log, or which option to lower. */
-import { allocateLog, type LogBuffers, type LogSizes, mailboxBytes } from '../actors/log-memory.ts';
-import { memoryError } from './log/memory-error.ts';
+import {
+  allocateLog,
+  type LogBuffers,
+  type LogSizes,
+  mailboxBytes,
+} from '../../actors/log-memory.ts';
+import { memoryError } from '../log/memory-error.ts';
 
 const MIB = 1024 * 1024;
 

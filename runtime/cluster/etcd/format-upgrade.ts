@@ -1,0 +1,59 @@
+/**
+ * Upgrades a log in etcd from format 1, in one transaction (docs/cluster.md#upgrading).
+ *
+ * Processes of format 1 read `meta` only when they join, so a new number there does not stop those that run.
+ * The upgrade is therefore refused while any of them lives. One that has lost its lease, or is in the middle
+ * of joining, is stopped by the renaming of the base: it finds the log deleted, and ends before it reads a
+ * later batch.
+ */
+import { TangoError } from '../../../actors/tango-error.ts';
+import type { Found } from './catch-up.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { Target } from './etcd-messages.ts';
+import { type Base, fromValue, type Meta, toValue } from './log-keys.ts';
+
+/**
+ * Does nothing if `meta` no longer has `metaRevision`, or the log was trimmed meanwhile: the caller reads
+ * `meta` again. Throws ERR_UNSUPPORTED while processes of format 1 have the log open.
+ */
+export async function upgradeFormat(
+  client: EtcdClient,
+  metaRevision: number,
+  meta: Meta,
+): Promise<void> {
+  const { keys } = client;
+  const [base] = (await client.transact({ success: [{ range: { key: keys.baseOfFormat1 } }] }))
+    .found;
+  const { succeeded, found } = await client.transact({
+    compare: [
+      { target: Target.MOD, key: keys.meta, modRevision: metaRevision },
+      { target: Target.MOD, key: keys.baseOfFormat1, modRevision: base?.modRevision ?? 0 },
+      { target: Target.CREATE, ...keys.living, createRevision: 0 },
+    ],
+    success: [
+      { put: { key: keys.meta, value: toValue(meta) } },
+      ...(base === undefined ? [] : renaming(client, base)),
+    ],
+    failure: [{ range: { key: keys.meta } }, { range: { ...keys.living, keysOnly: true } }],
+  });
+  const [current, living] = found;
+  if (succeeded || current?.modRevision !== metaRevision || living === undefined) return;
+  const text =
+    `the log in etcd needs an upgrade to format ${meta.format}, and a process of an earlier version of ` +
+    'tangolog has it open. Stop all such processes, then start this one again; a killed process counts ' +
+    'until its sessionTimeoutMs has passed';
+  throw new TangoError('ERR_UNSUPPORTED', `${text}: prefix=${keys.prefix} format=1`);
+}
+
+/**
+ * A watch can miss events (follower.ts). So the upgrade also counts as a batch that is trimmed: a
+ * follower that has missed it finds a gap before the next batch, and reads the keys again.
+ */
+function renaming({ keys }: EtcdClient, { value }: Found) {
+  const base = fromValue<Base>(value);
+  return [
+    { delete: { key: keys.baseOfFormat1 } },
+    { put: { key: keys.base, value: toValue({ ...base, batches: base.batches + 1 }) } },
+    { put: { key: keys.head } },
+  ];
+}

@@ -1,0 +1,164 @@
+/** The format of a log in etcd: its upgrade, data of later versions, and refused joins. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { TangoError } from '../../../actors/tango-error.ts';
+import { encodeEntries } from '../../../runtime/cluster/entry-batch.ts';
+import { FORMAT } from '../../../runtime/cluster/etcd/prefix.ts';
+import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
+import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { openIn } from '../../../runtime/cluster/testing/etcd-logs.ts';
+import { Recorder } from '../../../runtime/cluster/testing/recorder.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import type { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
+import { open, type Tango } from '../../tango.ts';
+import { codeOf, OpenedLogs } from '../opened-logs.ts';
+import { abortedAtNextThread, digestsIn, setFormat, withoutMemory } from '../refused-opens.ts';
+
+const formats = suite('formats in etcd');
+const logs = new OpenedLogs();
+
+let cluster: EtcdCluster;
+let admin: EtcdAdmin;
+
+function test(name: string, body: () => Promise<void>): void {
+  if (ETCD_VERSION !== undefined) formats(name, () => within(60_000, name, body()));
+}
+
+formats.before(async () => {
+  if (ETCD_VERSION === undefined) return;
+  cluster = await EtcdCluster.start();
+  admin = new EtcdAdmin({ endpoints: cluster.endpoints });
+});
+
+formats.after.each(() => logs.close());
+
+formats.after(async () => {
+  admin?.close();
+  await cluster?.stop();
+});
+
+async function openAt(prefix: string, options: OpenOptions = {}): Promise<Tango> {
+  const etcd = { endpoints: cluster.endpoints, prefix };
+  return logs.add(await open({ actorThreads: 1, ...options, etcd }));
+}
+
+async function refusal(call: Promise<unknown>): Promise<string> {
+  const error = await call.then(
+    () => undefined,
+    (cause: TangoError) => cause,
+  );
+  return `${error?.code}: ${error?.message}`;
+}
+
+async function contentsOf(prefix: string): Promise<string[]> {
+  const keys = await admin.keys(`${prefix}/`);
+  return Promise.all(keys.map(async (key) => `${key} ${await admin.value(key)}`));
+}
+
+/** A log with the keys of format 1: trimmed once, and with a change after that. Resolves to its tail. */
+async function makeFormat1(prefix: string): Promise<number> {
+  const tango = await openAt(prefix);
+  const map = await tango.map('map');
+  await map.set('before', 1);
+  await tango.forget(await tango.checkpoint());
+  await map.set('after', 2);
+  const tail = await tango.sync();
+  await tango.close();
+  await until('the end of its lease', async () => {
+    return (await admin.keys(`${prefix}/log/live/`)).length === 0;
+  });
+  const meta = JSON.parse(await admin.value(`${prefix}/meta`));
+  await admin.put(`${prefix}/meta`, JSON.stringify({ ...meta, format: 1 }));
+  await admin.put(`${prefix}/log/base`, await admin.value(`${prefix}/log/begin`));
+  await admin.delete(`${prefix}/log/begin`);
+  return tail;
+}
+
+test('a log of format 1 is upgraded once no earlier process lives, and loses nothing', async () => {
+  const tail = await makeFormat1('old');
+  await admin.put('old/log/live/7', '');
+  const before = await contentsOf('old');
+  assert.match(await refusal(openAt('old')), /^ERR_UNSUPPORTED: .* Stop all such processes/);
+  assert.equal(await contentsOf('old'), before);
+  await admin.delete('old/log/live/7');
+
+  const free = await contentsOf('old');
+  assert.is(await codeOf(() => withoutMemory(() => openAt('old'))), 'ERR_OUT_OF_MEMORY');
+  assert.is(await codeOf(() => openAt('old', { backpointers: 8 })), 'ERR_INVALID_ARGUMENT');
+  assert.equal(await contentsOf('old'), free);
+
+  const [one, other] = await Promise.all([openAt('old'), openAt('old')]);
+  assert.is(JSON.parse(await admin.value('old/meta')).format, FORMAT);
+  const keys = await admin.keys('old/');
+  assert.not.ok(keys.includes('old/log/base'), 'processes of format 1 end without this key');
+  assert.is(await one.sync(), tail);
+  await (await one.map('map')).set('upgraded', 3);
+  await one.forget(await one.checkpoint());
+  await other.sync();
+  assert.equal(Object.fromEntries(await other.map('map')), { before: 1, after: 2, upgraded: 3 });
+});
+
+test('a refused open creates no log, and a signal cannot refuse one that has created it', async () => {
+  assert.is(await codeOf(() => withoutMemory(() => openAt('new'))), 'ERR_OUT_OF_MEMORY');
+  const controller = new AbortController();
+  const opening = openAt('new', { signal: controller.signal });
+  controller.abort();
+  assert.is(await codeOf(() => opening), 'ERR_ABORTED');
+  assert.equal(await admin.keys('new/'), []);
+  assert.is(await codeOf(() => openAt('new', { signal: abortedAtNextThread() })), 'none');
+  assert.is(await codeOf(() => openAt('new', { signal: abortedAtNextThread() })), 'ERR_ABORTED');
+});
+
+test('a store whose move is refused stays as it is, and moves into the current format', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-formats-'));
+  const tango = await open({ directory, logBytes: 2 ** 20 });
+  await (await tango.map('map')).set('key', 1);
+  await tango.close();
+  setFormat(directory, 1);
+  const before = digestsIn(directory);
+  await admin.put('used/key', 'x');
+  const larger = { directory, logBytes: 2 ** 21 };
+  assert.is(await codeOf(() => openAt('used', larger)), 'ERR_INVALID_ARGUMENT');
+  assert.equal(digestsIn(directory), before);
+  assert.is((await (await openAt('moved', larger)).map('map')).get('key'), 1);
+  assert.is(JSON.parse(await admin.value('moved/meta')).format, FORMAT);
+  rmSync(directory, { recursive: true });
+});
+
+async function appendEntry(prefix: string, kind: number, payload: Uint8Array): Promise<void> {
+  const log = await openIn({ endpoints: cluster.endpoints, prefix });
+  await log.follow(new Recorder(0));
+  const entry = { kind: kind as EntryKind, writer: 1, sequence: 1, streams: [], payload };
+  await log.append(1, encodeEntries([entry]), {});
+  await log.close();
+}
+
+const LATER: Readonly<Record<string, (prefix: string) => Promise<void>>> = {
+  'kind of entry': (prefix) => appendEntry(prefix, 3, new Uint8Array(4)),
+  'system entry': (prefix) => appendEntry(prefix, 2, new Uint8Array(4)),
+  'value in etcd.*type=begin': (prefix) =>
+    admin.put(`${prefix}/log/begin`, '{"revision":0,"position":0,"batches":0,"format":3}'),
+  'value in etcd.*type=live': (prefix) =>
+    admin.put(`${prefix}/log/live/9`, '{"upTo":1,"living":[],"paused":true}'),
+};
+
+for (const [i, [what, write]] of Object.entries(LATER).entries()) {
+  test(`an unknown ${what} ends the log in a process, and refuses the next`, async () => {
+    const prefix = `later-${i}`;
+    const tango = await openAt(prefix);
+    await write(prefix);
+    const expected = new RegExp(`^ERR_UNSUPPORTED: unknown ${what}`);
+    await until('the end of the log', async () => {
+      return (await codeOf(() => tango.sync())) !== 'none';
+    });
+    assert.match(await refusal(tango.sync()), expected);
+    assert.match(await refusal(tango.log.append(new Uint8Array(1))), expected);
+    assert.match(await refusal(openAt(prefix)), expected);
+  });
+}
+
+formats.run();
