@@ -3,7 +3,7 @@ import { isMainThread } from 'node:worker_threads';
 import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
-import { LogMemory } from '../actors/log-memory.ts';
+import { type LogBuffers, LogMemory } from '../actors/log-memory.ts';
 import { refuseBun } from '../actors/other-runtimes.ts';
 import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
@@ -15,6 +15,7 @@ import { monitorPlace, Watched } from '../actors/watch.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { Figure } from '../shared-memory/journal-figures.ts';
+import { Pen } from '../shared-memory/journal-pen.ts';
 import { setTimeout } from '../shared-memory/real-time.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
@@ -28,8 +29,8 @@ import { endLostError } from './log/disk-error.ts';
 import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
-import { allocateOrAdvise } from './log-allocation.ts';
 import type { LogThreadData } from './log-worker.ts';
+import { allocateOrAdvise } from './options/log-allocation.ts';
 import {
   checkLink,
   checkOpenOptions,
@@ -74,7 +75,8 @@ async function openKept<T extends Tango>(
   const { KeptStore } = await import('./journal/kept-store.ts');
   const store = await KeptStore.open(directory, options, moves);
   try {
-    return await openWith(Type, store.optionsFor(options), store);
+    const all = store.optionsFor(options);
+    return await openWith(Type, all, moves ? store.toMove(all) : store);
   } catch (error) {
     await store.close();
     throw error;
@@ -92,7 +94,8 @@ async function openClustered<T extends Tango>(
     if (isStillIn(directory, etcd as EtcdOptions)) {
       const kept = await openKept(Type, { ...own, directory, durability }, directory, true);
       try {
-        next = { ...(await kept.moveTo(etcd as EtcdOptions)), signal: options.signal };
+        // Without the signal: once the store has moved, it is too late to abort.
+        next = await kept.moveTo(etcd as EtcdOptions);
       } catch (error) {
         await kept.close();
         throw error;
@@ -110,8 +113,14 @@ const WAITED_BYTES = 64 * 2 ** 20;
 export interface LogContents {
   readonly cluster?: ClusterMembership;
   readonly file?: FileIdentity | undefined;
+  /** The log's memory, if it is allocated already. */
+  readonly buffers?: LogBuffers;
+  /** Replace the options of open() while the log is built; migrate() still gets the original ones. */
+  readonly checked?: LogOptions;
   /** Before any other thread knows of the log. */
   fill(memory: LogMemory, options: LogOptions): Promise<Recovered> | undefined;
+  /** For a log on disk, once nothing can refuse the open. Until then the owner holds the pen. */
+  startJournal?(link: MailboxLink): Promise<void>;
   close?(): Promise<void>;
 }
 
@@ -121,23 +130,23 @@ export async function openWith<T extends Tango>(
   options: OpenOptions,
   store?: LogContents,
 ): Promise<T> {
-  const checked = checkOpenOptions(options);
+  const checked = store?.checked ?? checkOpenOptions(options);
   const entry = threadEntry('runtime/log-worker');
-  const { link: kind, holeFillMs, sessionTimeoutMs, directory } = checked;
-  const buffers = allocateOrAdvise(checked);
+  const { link: kind, holeFillMs, sessionTimeoutMs, directory, compactAt } = checked;
+  const buffers = store?.buffers ?? allocateOrAdvise(checked);
   const memory = new LogMemory(buffers);
-  const cluster = store?.cluster;
-  const clusterMs = cluster?.etcd.timeoutMs;
+  const clusterMs = store?.cluster?.etcd.timeoutMs;
   const times = { ...DEFAULT_TIMES, holeFillMs, sessionTimeoutMs, clusterMs };
   installFirst(memory, checked, store === undefined);
   const recovered = await store?.fill(memory, checked);
   const owner = memory.threads.claim(checked.actorThreads, checked.actorThreads + 1);
   const incarnation = memory.threads.incarnation(owner);
+  if (store?.startJournal) memory.journalPen.pass(Pen.JOURNAL, incarnation);
   const flight = new Flight(memory.threads, owner);
   const waitsForDisk = directory !== undefined && checked.durability === 'commit';
   const watch = newAddress();
   const supervision = new Supervision(memory);
-  const extra = { times, watch, directory, store: store?.file, cluster };
+  const extra = { times, watch, directory, store: store?.file, cluster: store?.cluster };
   // On the direct link the owner takes all steps itself, and begins at once. But the actors give back what is
   // trimmed: a small log could be full before they are there.
   const waits = kind !== 'direct' || store !== undefined || checked.logBytes < WAITED_BYTES;
@@ -165,7 +174,6 @@ export async function openWith<T extends Tango>(
     link.client.needsActors = system.begin;
     // As after a failover: what was read says what the next entries of each stream follow.
     if (store !== undefined) await link.run(buildSequencer(link.client, new Deadline(link.client)));
-    const { compactAt } = checked;
     const shared = { buffers, link: kind, times, compactAt, waitsForDisk, watch };
     const tango = new Type({
       // Other threads may outlive an owner that is a worker, and its lock on the directory.
@@ -192,6 +200,7 @@ export async function openWith<T extends Tango>(
         endDisk(memory);
       },
     });
+    await store?.startJournal?.(link);
     if (recovered !== undefined) await tango.settleIn();
     if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures[Figure.TOLD_EARLY] !== 0);
     return tango;
