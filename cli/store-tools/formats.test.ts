@@ -15,9 +15,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FORMAT } from '../../runtime/journal/store-shape.ts';
 import { open } from '../../tango-objects/tango.ts';
+import { digestsIn, formatIn } from '../../tango-objects/testing/refused-opens.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
+import { inspectStore } from './inspect-store.ts';
+import { verifyStore } from './verify-store.ts';
 
 const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
 
@@ -51,9 +54,14 @@ for (let format = 1; format <= FORMAT; format++) {
     writeFileSync(join(directory, 'log'), gunzipSync(store));
     const file = join(FOLDER, `format-${format}.jsonl`);
     const lines = elementsOf(readFileSync(file, 'utf8'));
+    const before = digestsIn(directory);
     assert.is(await exported(directory), lines);
+    assert.match(await verifyStore(directory), /^ok: /);
+    assert.is((await inspectStore(directory)).format, format);
+    assert.equal(digestsIn(directory), before, 'tools that read a store do not change it');
 
     const tango = await open({ directory });
+    assert.is(formatIn(directory), FORMAT, 'earlier versions must refuse it from here on');
     const own: string[] = [];
     for await (const { payload } of tango.log.entries({ streams: [7] })) {
       own.push(Buffer.from(payload).toString());

@@ -1,6 +1,6 @@
 /**
- * Stores that commit 043dbf7 has written open, with everything in them. `small` has used its segments again;
- * both were killed in the midst of changes, holding locks and ephemeral nodes (formats/README.md).
+ * Stores that the commits 043dbf7 and 51ba2f9 have written open, with everything in them. Their processes
+ * were killed in the midst of changes, holding locks, ephemeral nodes or jobs (formats/README.md).
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,14 +10,12 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { within } from '../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 
-const FOLDER = join(
-  findRoot(dirname(fileURLToPath(import.meta.url))),
-  'cli/store-tools/formats/043dbf7',
-);
+const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
 /** What the last life of each store has noted before it was killed. */
 const LEFT = {
   small: {
@@ -111,8 +109,8 @@ async function checkNumbers(tango: Tango, left: Left): Promise<void> {
 for (const [name, left] of Object.entries(LEFT)) {
   released(`${name}: every object, its past, and numbers that go on`, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
-    writeFileSync(join(directory, 'log'), unpacked(`${name}.log`));
-    const lines = objectLines(unpacked(`${name}.jsonl`).toString());
+    writeFileSync(join(directory, 'log'), unpacked(`043dbf7/${name}.log`));
+    const lines = objectLines(unpacked(`043dbf7/${name}.jsonl`).toString());
     assert.ok(lines.length > 3900);
     assert.equal(await exported(directory), lines);
 
@@ -125,5 +123,90 @@ for (const [name, left] of Object.entries(LEFT)) {
     rmSync(directory, { recursive: true });
   });
 }
+
+/** What the process that wrote the store of 51ba2f9 noted before it was killed. */
+interface Facts {
+  /** Right after its checkpoint. */
+  readonly position: number;
+  readonly dueAt: Record<string, number>;
+  /** The first keys of the map `many`. */
+  readonly order: string[];
+  readonly token: number;
+  /** By map and half: two deadlines and a version. */
+  readonly [map: `${string} ${string}`]: number[];
+}
+
+async function checkMaps(tango: Tango, facts: Facts): Promise<void> {
+  const sorted = await tango.sortedMap('sorted');
+  const maps = {
+    plain: await tango.map('plain'),
+    sorted,
+    log: await tango.map('log', { values: 'log' }),
+  };
+  // Each was written once before the checkpoint, and once after it.
+  for (const half of ['before', 'after']) {
+    for (const [name, map] of Object.entries(maps)) {
+      const keys = ['lasts', 'is due', 'touched', 'for ever'].map((key) => `${half} ${key}`);
+      const [lasts, , touched, forEver] = keys;
+      assert.equal(
+        keys.map((key) => map.get(key)),
+        [1, undefined, 3, 4],
+      );
+      const found = [map.expiresAt(lasts), map.expiresAt(touched), map.versionOf(touched)];
+      assert.equal(found, facts[`${name} ${half}`]);
+      assert.is(map.expiresAt(forEver), undefined);
+    }
+    assert.equal(
+      Array.from(sorted.range({ prefix: [half] }), ([, value]) => value),
+      [0, 1, 9],
+    );
+  }
+  const many = await tango.map('many');
+  assert.equal([many.size, many.get('key 1'), many.get('key 7919')], [19_998, 'after', { i: 1 }]);
+  assert.equal([...many.keys()].slice(0, facts.order.length), facts.order);
+}
+
+async function checkJobsAndPermits(tango: Tango, facts: Facts): Promise<void> {
+  const waiting = (await tango.jobs('jobs')).list('waiting');
+  assert.equal(Object.fromEntries(waiting.map(({ key, dueAt }) => [key, dueAt])), facts.dueAt);
+  const failed = (await tango.jobs('broken')).list('failed');
+  assert.equal(failed.map(({ key }) => key).sort(), ['after', 'before']);
+  for (const { key, error } of failed) assert.match(JSON.stringify(error), `broke ${key}`);
+  const lock = await tango.lock('uploads', { permits: 2 });
+  const holds = [await lock.acquire(), await lock.acquire()];
+  assert.ok(holds[0].token > facts.token);
+  for (const hold of holds) await hold.release();
+}
+
+/** The keys and attempts of the next jobs. */
+async function nextJobs(tango: Tango, name: string, count: number): Promise<string[]> {
+  const taken: string[] = [];
+  const stop = new AbortController();
+  const take = ({ key, attempt }: { key: string; attempt: number }): void => {
+    if (taken.push(`${key} ${attempt}`) === count) stop.abort();
+  };
+  await within(20_000, 'the jobs', (await tango.jobs(name)).work(take, { signal: stop.signal }));
+  return taken;
+}
+
+released('51ba2f9: deadlines, cleared ranges, jobs and permits', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
+  writeFileSync(join(directory, 'log'), unpacked('51ba2f9/killed.log'));
+  const facts: Facts = JSON.parse(readFileSync(join(FOLDER, '51ba2f9/facts.json'), 'utf8'));
+  // First as it was left, then from the checkpoint that this version has written.
+  for (const isAsLeft of [true, false]) {
+    await using tango = await open({ directory });
+    if (isAsLeft)
+      assert.is((await (await tango.at(facts.position)).map('many')).get('key 1'), 'before');
+    await checkMaps(tango, facts);
+    await checkJobsAndPermits(tango, facts);
+    await tango.checkpoint();
+    if (isAsLeft) continue;
+    const byPriority = ['before high 1', 'after high 1', 'before low 1', 'after low 1'];
+    assert.equal(await nextJobs(tango, 'jobs', 4), byPriority);
+    assert.equal(await nextJobs(tango, 'running', 1), ['running 2']);
+  }
+  rmSync(directory, { recursive: true });
+});
 
 released.run();

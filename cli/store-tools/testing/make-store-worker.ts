@@ -31,6 +31,23 @@ const VALUES: readonly unknown[] = [
   new Float64Array([0.5, -1]),
 ];
 
+const CENTURY_MS = 100 * 365 * 86_400_000;
+
+/** What format 2 has added. Runs before the checkpoint and after it: for states, and for operations. */
+async function sinceFormat2(tango: Tango, key: string): Promise<void> {
+  const expiring = await tango.sortedMap<string, number>('expiring');
+  await expiring.set(`${key} lasts`, 1, { ttlMs: CENTURY_MS });
+  await expiring.setIfAbsent(`${key} touched`, 2, { ttlMs: 60_000 });
+  await expiring.touch(`${key} touched`, CENTURY_MS);
+  await expiring.setIfVersion(`${key} expired`, 3, undefined, { ttlMs: 1 });
+  await tango.until(() => (expiring.has(`${key} expired`) ? undefined : true));
+  await expiring.set(`cleared ${key}`, 4);
+  await expiring.clear({ prefix: 'cleared' });
+  const jobs = await tango.jobs('jobs');
+  await jobs.add(key, { key, delayMs: CENTURY_MS, priority: 3 });
+  await (await tango.lock('permits', { permits: 2 })).acquire();
+}
+
 async function first(tango: Tango): Promise<void> {
   const map = await tango.map<number, unknown>('map');
   const list = await tango.list('list');
@@ -65,6 +82,7 @@ async function second(tango: Tango): Promise<void> {
     counter.addSync(1);
     queue.shiftSync();
   });
+  await sinceFormat2(tango, 'second');
   await tango.checkpoint();
 }
 
@@ -73,6 +91,7 @@ async function third(tango: Tango): Promise<void> {
   await tango.log.append(Buffer.from('left'), { streams: [7] });
   await tango.log.trim(position);
   await (await tango.lock('lock')).acquire();
+  await sinceFormat2(tango, 'third');
   // Larger than an entry.
   await (await tango.map('map')).set('very large', 'y'.repeat(20_000));
 }

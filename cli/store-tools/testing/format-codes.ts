@@ -1,0 +1,107 @@
+/**
+ * Everything that stores and clusters may hold, by the format that introduced it. formats-codes.test.ts
+ * compares this with the code. The list of a released format never changes: see docs/format.md.
+ *
+ * An operation reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields. `any`
+ * means that the type does not limit it. A later row with the same text before the colon replaces an
+ * earlier one.
+ */
+
+const FORMAT_1 = `
+type counter
+type ledgers
+type list
+type locks
+type log-map
+type map
+type namespace
+type queue
+type register
+type set
+type sorted-map
+map operation 0: 3
+map operation 1: 3
+map operation 2: 4
+map operation 3: 2
+map operation 4: 1
+map operation 5: 6
+ledgers operation 0: 2
+ledgers operation 1: 4
+ledgers operation 2: 2
+ledgers operation 3: 2
+ledgers operation 4: 4
+list operation 0: any
+list operation 1: 3
+list operation 2: 3
+list operation 3: 2
+list operation 4: 1
+locks operation 0: 4
+locks operation 1: 4
+locks operation 2: 4
+locks operation 3: 4
+namespace operation 0: 6
+namespace operation 1: 5
+namespace operation 2: 3
+namespace operation 3: 3
+namespace operation 4: 2
+namespace operation 5: 3
+queue operation 0: any
+queue operation 1: 1
+queue operation 2: 1
+register operation any: 2
+set operation 0: 2
+set operation 1: 2
+set operation 2: 1
+store record kinds: 1 2 3 4
+entry kinds: 0 1 2
+record version: 1
+record kinds: 1 2 3 4 5 6
+marks without a checkpoint: 1
+checkpoint index fields: covered limit limitBefore aborted sections
+checkpoint section fields: object bytes digest lowest parts
+state tags: 0 1 2 3
+value tags: 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24
+classes of bytes: 15
+map state length: 3
+log-map state length: 6
+ledgers state length: 5
+locks state length: 4
+locks state fields: floor idle
+namespace state fields: path data owner czxid mzxid pzxid ctime mtime version creates
+etcd begin fields: revision position batches
+etcd live fields: upTo living
+directory create fields: name type refers
+directory drop fields: drop trimmed
+directory entry fields: id type since refers
+directory state fields: entries dropped forgotten drops streams free
+`;
+
+const FORMAT_2 = `
+type jobs
+map operation 6: 4
+map operation 7: 4
+map operation 8: 5
+map operation 9: 3
+map operation 10: 4
+map operation 11: 3
+jobs operation 0: any
+jobs operation 1: any
+jobs operation 2: any
+jobs operation 3: any
+jobs operation 4: any
+jobs operation 5: any
+jobs operation 6: any
+jobs operation 7: any
+locks operation 0: 5
+locks operation 1: 5
+locks operation 2: 5
+range fields: gte gt lte lt prefix reverse offset limit
+map state length: 4
+log-map state length: 7
+locks state length: 6
+`;
+
+/** The rows of format 1 come first. */
+export const FORMAT_CODES: readonly (readonly string[])[] = [FORMAT_1, FORMAT_2].map((rows) =>
+  rows.trim().split('\n'),
+);
