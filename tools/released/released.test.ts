@@ -13,37 +13,51 @@ const FOLDER = 'tools/released';
 
 const released = suite('released');
 
-/** For `043dbf7-types.md`, which compares them with today's. */
+/** The commits whose types and flags are recorded. */
+const COMMITS = ['043dbf7', '51ba2f9'];
+const PAGES = [
+  '419e9ec',
+  '419e9ec-examples',
+  ...COMMITS.flatMap((commit) => [commit, `${commit}-types`]),
+  '51ba2f9-examples',
+];
+/** Their programs are left to the long run. */
+const SLOW_PAGES = ['51ba2f9-adapters', '51ba2f9-moving'];
+
+/** For `COMMIT-types.md`, which compares them with today's. */
 function addTypes(folder: string): void {
-  const packed = readFileSync(join(ROOT, FOLDER, '043dbf7-types.json.gz'));
-  const types: Record<string, string> = JSON.parse(gunzipSync(packed).toString());
-  for (const [name, text] of Object.entries(types)) {
-    const path = join(folder, FOLDER, '043dbf7-types', 'old', name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
+  for (const commit of COMMITS) {
+    const packed = readFileSync(join(ROOT, FOLDER, `${commit}-types.json.gz`));
+    const types: Record<string, string> = JSON.parse(gunzipSync(packed).toString());
+    for (const [name, text] of Object.entries(types)) {
+      const path = join(folder, FOLDER, `${commit}-types`, 'old', name);
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text);
+    }
   }
 }
 
-const pages = ['419e9ec', '419e9ec-examples', '043dbf7', '043dbf7-types'];
 testPages(
   released,
-  pages.map((name) => `${FOLDER}/${name}.md`),
-  (programs) => someOf(programs, 1),
+  [...PAGES, ...SLOW_PAGES].map((name) => `${FOLDER}/${name}.md`),
+  (programs, path) => someOf(programs, SLOW_PAGES.some((name) => path.includes(name)) ? 0 : 1),
   addTypes,
 );
 
-const flags: Record<string, string[]> = JSON.parse(
-  readFileSync(join(ROOT, FOLDER, '043dbf7-flags.json'), 'utf8'),
-);
-for (const [command, names] of someOf(Object.entries(flags), 2)) {
-  released(`tangolog ${command} has its flags`, async () => {
-    const args = [join(ROOT, 'dist/bench/tangolog.js'), ...command.split(' '), '--help'];
-    const { stdout } = await promisify(execFile)(process.execPath, args);
-    assert.equal(
-      names.filter((name) => !stdout.includes(name)),
-      [],
-    );
-  });
+for (const commit of COMMITS) {
+  const flags: Record<string, string[]> = JSON.parse(
+    readFileSync(join(ROOT, FOLDER, `${commit}-flags.json`), 'utf8'),
+  );
+  for (const [command, names] of someOf(Object.entries(flags), 2)) {
+    released(`tangolog ${command} has the flags of ${commit}`, async () => {
+      const args = [join(ROOT, 'dist/bench/tangolog.js'), ...command.split(' '), '--help'];
+      const { stdout } = await promisify(execFile)(process.execPath, args);
+      assert.equal(
+        names.filter((name) => !stdout.includes(name)),
+        [],
+      );
+    });
+  }
 }
 
 released.run();
