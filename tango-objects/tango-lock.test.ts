@@ -449,7 +449,7 @@ locks('does not wait with a view that is not to be trusted', async () => {
   const asked = codeOf(() => lock.acquire());
   await inLine(same, 1);
   client.write(updateOf(L, null));
-  assert.is(await within(LATEST_MS, 'the end', asked), 'ERR_CORRUPT');
+  assert.is(await within(LATEST_MS, 'the end', asked), 'ERR_UNSUPPORTED');
 });
 
 locks(

@@ -219,7 +219,7 @@ queues(
     assert.is(await within(DEADLINE_MS, 'the next', takes[1]), 2);
     const last = codeOf(() => same.take());
     client.write(updateOf(FIRST_OBJECT_ID, null));
-    assert.is(await within(DEADLINE_MS, 'the end', last), 'ERR_CORRUPT', 'its view has failed');
+    assert.is(await within(DEADLINE_MS, 'the end', last), 'ERR_UNSUPPORTED', 'its view has failed');
   },
 );
 

@@ -78,6 +78,12 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['tango-objects/testing/refused-open', /earlier versions refuse it/],
   },
   {
+    what: 'a store is written before the open is certain',
+    file: STORE,
+    edits: [['refill.end(tail);', 'refill.end(tail); upgradeFormat(file);']],
+    seenBy: ['tango-objects/testing/refused-open', /aborted while threads start/],
+  },
+  {
     what: 'the upgrade of a format is not synced',
     file: 'runtime/journal/store-shape',
     edits: [['file.sync();', '']],
