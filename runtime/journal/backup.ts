@@ -28,7 +28,7 @@ const ATTEMPTS_MAX = 3;
  * Resolves to the position that the copy reaches, exclusive. Rejects with ERR_TRIMMED if trims overtake it.
  */
 export async function backUp(log: LogToCopy, directory: string): Promise<Position> {
-  const { path, lock, folder } = await takeDirectory(directory);
+  const { path, lock, folder } = await takeDirectory(directory, 'backup');
   try {
     if (hasStore(path)) throw new Error('there is a store already');
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {

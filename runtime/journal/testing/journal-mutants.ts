@@ -76,6 +76,24 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
+    what: 'entries are appended to a store that still has an earlier format',
+    file: STORE,
+    edits: [['upgradeFormat(file);', '']],
+    seenBy: ['tango-objects/testing/refused-open', /earlier versions refuse it/],
+  },
+  {
+    what: 'a store is written before the open is certain',
+    file: STORE,
+    edits: [['refill.end(tail);', 'refill.end(tail); upgradeFormat(file);']],
+    seenBy: ['tango-objects/testing/refused-open', /aborted while threads start/],
+  },
+  {
+    what: 'the upgrade of a format is not synced',
+    file: 'runtime/journal/store-shape',
+    edits: [['file.sync();', '']],
+    seenBy: ['runtime/journal/store-shape', /FAIL/],
+  },
+  {
     what: 'results are told before the disk has them',
     file: 'runtime/log/kept',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],
