@@ -37,7 +37,6 @@ export const APPENDS = THREAD_COUNTERS.indexOf('appends');
 export const APPENDED_BYTES = THREAD_COUNTERS.indexOf('appendedBytes');
 
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
-export type Counts = Partial<Record<ThreadCounter, number>>;
 
 /** The counters of one log client or actor host, starting at 0: `tally.reads++`. */
 export type Tally = SharedTally & Record<ThreadCounter, number>;

@@ -61,7 +61,7 @@ export async function importStore(
   checkEmpty(path);
   const made = makeDirectory(path);
   try {
-    const lock = await lockDirectory(path);
+    const lock = await lockDirectory(path, 'import');
     const unfinished = join(path, UNFINISHED);
     try {
       // Another import may have been faster.

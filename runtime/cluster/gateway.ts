@@ -15,7 +15,6 @@ import { Conditions } from '../../actors/conditions.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../actors/tango-error.ts';
-import type { Counts } from '../../actors/thread-counters.ts';
 import { UnknownFormatError, unknownFormat } from '../../actors/unknown-format.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
@@ -177,10 +176,6 @@ export class Gateway implements Actor, ClusterListener {
 
   onMembership(): void {
     this.#client.onMembership();
-  }
-
-  counts(): Counts {
-    return { ...this.#client.counters };
   }
 
   batch(position: Position, _entries: number, bytes: Uint8Array, own: OwnBatch | undefined): void {
