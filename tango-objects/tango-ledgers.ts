@@ -36,6 +36,8 @@ const OPERATIONS = new OperationTable('ledgers', {
   [DELETE]: 2,
   [RELOCATE]: 4,
 });
+/** @internal A symbol, so that the count is no part of the public interface. */
+export const LEDGER_COUNT: unique symbol = Symbol('ledger count');
 /** The most elements that a Saved has. */
 export const SAVED_LEDGER_LENGTH = 5;
 
@@ -121,7 +123,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   /** @internal How many ledgers there are. */
-  get count(): number {
+  get [LEDGER_COUNT](): number {
     this.ready(LIST);
     return this.#ledgers.size;
   }

@@ -12,7 +12,7 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { LockTable } from '../lock-table.ts';
 import { TangoNamespace } from '../namespace/tango-namespace.ts';
 import { ReplicatedMap } from '../replicated-map.ts';
-import { TangoLedgers } from '../tango-ledgers.ts';
+import { LEDGER_COUNT, TangoLedgers } from '../tango-ledgers.ts';
 import { TangoList } from '../tango-list.ts';
 import { TangoQueue } from '../tango-queue.ts';
 import { TangoSet } from '../tango-set.ts';
@@ -55,7 +55,7 @@ export function elementsOf(view: unknown): number | undefined {
   if (view instanceof ReplicatedMap || view instanceof TangoSet) return view.size;
   if (view instanceof TangoList || view instanceof TangoQueue) return view.length;
   if (view instanceof TangoNamespace) return view.nodeCount;
-  if (view instanceof TangoLedgers) return view.count;
+  if (view instanceof TangoLedgers) return view[LEDGER_COUNT];
   if (!(view instanceof TangoJobs)) return undefined;
   const { waiting, running, failed } = view.stats();
   return waiting + running + failed;
