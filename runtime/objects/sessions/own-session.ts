@@ -218,6 +218,11 @@ export function incarnationOf(session: SessionId): number {
   return Math.floor(session / SESSIONS_MAX);
 }
 
+/** A session id that stands for the thread, for a holder that only needs to learn of the thread's death. */
+export function firstSessionOf(incarnation: number): SessionId {
+  return incarnation * SESSIONS_MAX;
+}
+
 /** The session's number, as stored in the thread's word. */
 export function numberOf(session: SessionId): number {
   return session % SESSIONS_MAX;

@@ -33,8 +33,10 @@ export interface SessionHolder {
   endSession(session: SessionId, isDead: boolean): Promise<void>;
   /** Called now and then: gives back what this thread holds, but no code in it knows of. */
   giveBack?(): void;
-  /** BEFORE the thread leaves the log: gives back what no session holds. */
+  /** Called BEFORE the thread closes the log, or after the log has ended: releases what no session holds. */
   leave?(): void;
+  /** True while the holder needs leave() even though its view shows no session. */
+  isBusy?(): boolean;
 }
 
 /** 'ended': in the table, but not yet in all objects. */
@@ -43,7 +45,8 @@ type Life = SessionLife | 'stalled';
 export class Sessions {
   readonly own: OwnSession;
   readonly #memory: LogClient['memory'];
-  readonly #sync: () => Promise<unknown>;
+  /** Plays this thread's views up to the tail, without blocking. */
+  readonly follow: () => Promise<unknown>;
   readonly #holders = new Set<SessionHolder>();
   /** Ends that are on their way to the log. */
   readonly #ending = new WeakMap<SessionHolder, Map<SessionId, Promise<void>>>();
@@ -52,13 +55,23 @@ export class Sessions {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(client: LogClient, thread: ThreadIndex, sync: () => Promise<unknown>) {
+  constructor(client: LogClient, thread: ThreadIndex, follow: () => Promise<unknown>) {
     const { memory, incarnation, times } = client;
-    this.#sync = sync;
+    this.follow = follow;
     this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
     this.#lookMs = sessionLookMs(times.sessionTimeoutMs);
     this.#stalls = sessionStalls(memory.views, times.sessionTimeoutMs);
+  }
+
+  /** Whether this thread or the owner has closed the log. Unlike a read, this never lags behind. */
+  get isLogClosed(): boolean {
+    return this.#isClosed || this.#memory.threads.closed();
+  }
+
+  /** Whether other processes may already have taken over what this process holds. */
+  get isCutOff(): boolean {
+    return this.#memory.processes?.isCutOff() ?? false;
   }
 
   /** The session under which this thread requests something; once that has ended, the next one. */
@@ -83,6 +96,21 @@ export class Sessions {
     if (!this.#holders.has(holder)) return;
     const dead = [...new Set(holder.sessions())].filter((session) => this.isDead(session));
     await Promise.all(dead.map((session) => this.#end(holder, session)));
+  }
+
+  /**
+   * Reports the dead threads among the holder's endedSessions() to it now, instead of at the next periodic
+   * check. Returns undefined if there are none. Never rejects.
+   */
+  endDeadThreads(holder: SessionHolder): Promise<unknown> | undefined {
+    const dead = [...holder.endedSessions()].filter((session) => this.isDead(session));
+    if (dead.length === 0) return undefined;
+    return Promise.all(dead.map((session) => this.#end(holder, session)));
+  }
+
+  /** The log has ended without a close() in this thread. Holders abort their work; nothing can be appended. */
+  logEnded(): void {
+    for (const holder of this.#holders) holder.leave?.();
   }
 
   unwatch(holder: unknown): void {
@@ -135,7 +163,7 @@ export class Sessions {
   #endAll(): void {
     const threads = new Map<number, ThreadIndex | undefined>();
     for (const holder of this.#holders) {
-      let isEmpty = true;
+      let isEmpty = holder.isBusy?.() !== true;
       holder.giveBack?.();
       for (const session of holder.sessions()) {
         isEmpty = false;
@@ -155,7 +183,7 @@ export class Sessions {
     const before = ending.get(session);
     if (before !== undefined) return before;
     // It may have ended already, and this thread has not read that.
-    const end = this.#sync()
+    const end = this.follow()
       .then(() => this.#endNow(holder, session))
       .catch((error: unknown) => {
         // A view that is not to be trusted is given up; any other failure is tried again at the next look.
