@@ -21,7 +21,7 @@ import type {
 import { statesMax } from './objects/checkpoints/states-warning.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
 import { readChanges } from './objects/history/change-feed.ts';
-import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
+import type { ObjectsAt } from './objects/history/history.ts';
 import { Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
 import { Follower } from './objects/playback/follower.ts';
@@ -301,7 +301,7 @@ export class Tango implements AsyncDisposable {
   }
 
   /** @internal For what looks at objects without opening them. */
-  protected get world(): PastWorld {
+  protected get world(): Views {
     return this.#views;
   }
 
@@ -421,6 +421,7 @@ export class Tango implements AsyncDisposable {
     removeClient(this.#waiting);
     this.#gate.ownerEnded();
     this.#leave();
+    this.#views.sessions.logEnded();
   }
 
   async #close(): Promise<void> {
