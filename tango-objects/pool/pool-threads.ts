@@ -9,10 +9,21 @@ import { abortedError, invalid } from '../../runtime/log/arguments.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { apart, queueMicrotask } from '../../shared-memory/real-time.ts';
 import type { CheckedPool } from './pool-options.ts';
-import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
+import type {
+  AttachedMessage,
+  LoadedMessage,
+  PoolThreadData,
+  TaskCall,
+  TaskOutcome,
+} from './task-call.ts';
 
 /** A module that has not loaded by then may never do so. */
 const LOAD_MS_MAX = 10_000;
+/** How long tasks get to return after their jobs were aborted. */
+const ABORT_MS_MAX = 1000;
+
+/** Releases the jobs of these incarnations. Resolves to whether one of them may be running a job. */
+export type StopJobs = (threads: () => readonly number[]) => Promise<boolean>;
 
 type Balancer = NonNullable<ConstructorParameters<typeof Piscina>[0]>['loadBalancer'];
 
@@ -28,6 +39,9 @@ export class PoolThreads {
   readonly #placedSymbol: symbol;
   /** Threads that have loaded all they need. */
   readonly #loaded = new Set<number>();
+  /** The incarnation of each attached thread, by thread id. */
+  readonly #attached = new Map<number, number>();
+  readonly stopJobs: () => Promise<boolean>;
   readonly #conditions = new Conditions();
   /** The exits of threads that were told to end. */
   readonly #ending = new Set<Promise<void>>();
@@ -39,7 +53,8 @@ export class PoolThreads {
   #lastError: unknown;
   #ended: Promise<void> | undefined;
 
-  constructor(handle: TangoHandle, options: CheckedPool) {
+  constructor(handle: TangoHandle, options: CheckedPool, stopJobs: StopJobs) {
+    this.stopJobs = () => stopJobs(() => [...this.#attached.values()]);
     // Loaded only now: most threads that attach to a log have no pool, and do not need it.
     const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
@@ -101,6 +116,7 @@ export class PoolThreads {
       throw await this.#failure(call, stop.signal, cause);
     } finally {
       this.#tasks.delete(stop);
+      this.#conditions.look();
       forget();
     }
     // The task finished before its thread could be ended.
@@ -130,6 +146,8 @@ export class PoolThreads {
     for (const [stop, { thread }] of this.#tasks) {
       if (thread === undefined) stop.abort(closedError());
     }
+    if (await this.stopJobs())
+      await this.#conditions.once(() => this.#tasks.size === 0, ABORT_MS_MAX);
     // When a thread that was ended by a signal is gone, piscina starts another one, closed or not.
     do {
       let isLate = false;
@@ -143,7 +161,12 @@ export class PoolThreads {
 
   /** A message from a thread, or from a task that posts something of its own. */
   #onMessage(message: unknown): void {
-    const { loaded } = (message ?? {}) as Partial<LoadedMessage>;
+    const { loaded, attached, incarnation } = (message ?? {}) as Partial<
+      LoadedMessage & AttachedMessage
+    >;
+    if (typeof attached === 'number' && typeof incarnation === 'number') {
+      this.#attached.set(attached, incarnation);
+    }
     if (typeof loaded !== 'number') return;
     this.#loaded.add(loaded);
     this.#conditions.look();
@@ -160,6 +183,7 @@ export class PoolThreads {
     // After piscina is done with this one, and has started another if it wants to.
     queueMicrotask(() => {
       this.#loaded.delete(id);
+      this.#attached.delete(id);
       this.#stopIfDeserted();
       this.#conditions.look();
     });

@@ -3,9 +3,16 @@ import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { TangoError } from '../../actors/tango-error.ts';
 import { nearestWord, show } from '../../runtime/log/arguments.ts';
 import { attachAs } from '../../runtime/open.ts';
+import type { TangoParts } from '../../runtime/tango-handle.ts';
 import { performance, setImmediate, setTimeout } from '../../shared-memory/real-time.ts';
 import { Tango } from '../tango.ts';
-import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
+import type {
+  AttachedMessage,
+  LoadedMessage,
+  PoolThreadData,
+  TaskCall,
+  TaskOutcome,
+} from './task-call.ts';
 import { plainError, whyNotCloneable } from './task-error.ts';
 
 /** A thread that was ended holds its place until the owner has noticed. */
@@ -16,6 +23,12 @@ const { handle, module } = workerData as PoolThreadData;
 
 /** Lasts as long as its thread: the next task needs it, too. */
 class TaskTango extends Tango {
+  constructor(parts: TangoParts) {
+    super(parts);
+    const { incarnation } = parts.link.client;
+    parentPort?.postMessage({ attached: threadId, incarnation } satisfies AttachedMessage);
+  }
+
   override async close(): Promise<void> {
     try {
       this.log.tailSync();

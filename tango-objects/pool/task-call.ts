@@ -15,6 +15,14 @@ export interface LoadedMessage {
   readonly loaded: number;
 }
 
+/** Sent by a thread that has attached to the log. */
+export interface AttachedMessage {
+  /** The thread's id. */
+  readonly attached: number;
+  /** The thread's identity in the log. */
+  readonly incarnation: number;
+}
+
 export interface TaskCall {
   readonly task: string;
   readonly input: unknown;
