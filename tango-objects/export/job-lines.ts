@@ -1,15 +1,17 @@
 /**
- * Lines of jobs. What a thread ran is exported as waiting, since no thread of the store is alive.
+ * Lines of jobs. A running job is exported as waiting, because no thread of the new store is running it.
  *
  *     {"key":"order 7","data":{…},"dueAt":1767225600000,"retries":3}
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
+ *     {"key":"report","data":{…},"dueAt":1767225600000,"attempt":1,"next":{"data":{…},"dueAt":1767312000000}}
  */
-import { checkJob } from '../jobs/job-options.ts';
-import type { SavedJob } from '../jobs/job-table.ts';
+import { checkJob, checkKey } from '../jobs/job-options.ts';
+import type { SavedJob, SavedSuccessor } from '../jobs/saved-jobs.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkFields, countOf, type Fields, LineError, linesOf, timeOf } from './class-lines.ts';
 
-const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs'];
+const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs', 'delayMs'];
+const PROGRESS = ['plannedAt', 'attempt', 'error', 'failed', 'isolated', 'next'];
 
 export const jobLines = linesOf<TangoJobs>({
   type: TangoJobs,
@@ -23,32 +25,63 @@ export const jobLines = linesOf<TangoJobs>({
   }),
 });
 
-/** Leaves out the defaults. */
 function fieldsOf(job: SavedJob<unknown>): Fields {
-  const { key, data, terms, dueAt, plannedAt, attempt, error, isFailed } = job;
-  const usual: Fields = { ...checkJob({}).terms, plannedAt: dueAt, attempt: 0, failed: false };
-  const others = { ...terms, plannedAt, attempt, error, failed: isFailed };
-  const unusual = Object.entries(others).filter(([name, value]) => value !== usual[name]);
-  return { key, data, dueAt, ...Object.fromEntries(unusual) };
+  const { key, dueAt, plannedAt, attempt, error, isFailed, isIsolated } = job;
+  const next = job.next && successorFields(job.next);
+  const progress = { plannedAt, attempt, error, failed: isFailed, isolated: isIsolated, next };
+  const defaults = { plannedAt: dueAt, attempt: 0, failed: false, isolated: false };
+  return { key, ...successorFields(job), ...withoutDefaults(progress, defaults) };
+}
+
+/** `delayMs` is part of the schedule of a repeating job. For any other job, `dueAt` says everything. */
+function successorFields({ data, dueAt, terms }: SavedSuccessor<unknown>): Fields {
+  const delayMs = terms.everyMs === undefined ? undefined : terms.delayMs;
+  return { data, dueAt, ...withoutDefaults({ ...terms, delayMs }, { ...checkJob({}).terms }) };
+}
+
+function withoutDefaults(fields: Fields, defaults: Fields): Fields {
+  const entries = Object.entries(fields);
+  return Object.fromEntries(entries.filter(([name, value]) => value !== defaults[name]));
 }
 
 function jobOf(fields: Fields): SavedJob<unknown> {
-  const others = [...TERMS, 'plannedAt', 'attempt', 'error', 'failed'];
-  checkFields(fields, ['key', 'data', 'dueAt'], others);
-  const { key, data, error, failed = false } = fields;
-  const asked = TERMS.concat('key').filter((name) => name in fields);
-  const { terms } = checkJob(Object.fromEntries(asked.map((name) => [name, fields[name]])));
+  checkFields(fields, ['key', 'data', 'dueAt'], [...TERMS, ...PROGRESS]);
+  const { key, error } = fields;
+  checkKey(key);
+  const own = successorOf(key, fields);
   if (typeof (error ?? '') !== 'string') throw new LineError('"error" must be a text');
-  if (typeof failed !== 'boolean') throw new LineError('"failed" must be true or false');
-  const dueAt = timeOf(fields, 'dueAt');
+  const isFailed = flagOf(fields, 'failed');
+  const next = fields.next === undefined ? undefined : nextOf(key, fields.next);
+  if (isFailed && next !== undefined) throw new LineError('a failed job must not have "next"');
   return {
-    key: key as string,
-    data,
-    terms,
-    dueAt,
-    plannedAt: timeOf(fields, 'plannedAt', dueAt),
+    ...own,
+    key,
+    plannedAt: timeOf(fields, 'plannedAt', own.dueAt),
     attempt: countOf(fields, 'attempt', 0),
     error: error as string | undefined,
-    isFailed: failed,
+    isFailed,
+    isIsolated: flagOf(fields, 'isolated'),
+    next,
   };
+}
+
+function nextOf(key: string, next: unknown): SavedSuccessor<unknown> {
+  if (typeof next !== 'object' || next === null) throw new LineError('"next" must be an object');
+  checkFields(next as Fields, ['data', 'dueAt'], TERMS);
+  return successorOf(key, next as Fields);
+}
+
+function successorOf(key: string, fields: Fields): SavedSuccessor<unknown> {
+  const options = Object.entries(fields).filter(([name]) => TERMS.includes(name));
+  const { terms } = checkJob({ key, ...Object.fromEntries(options) });
+  if (terms.delayMs !== undefined && terms.everyMs === undefined) {
+    throw new LineError('"delayMs" needs "everyMs": the time of any other job is its "dueAt"');
+  }
+  return { data: fields.data, terms, dueAt: timeOf(fields, 'dueAt') };
+}
+
+function flagOf(fields: Fields, name: string): boolean {
+  const { [name]: flag = false } = fields;
+  if (typeof flag !== 'boolean') throw new LineError(`"${name}" must be true or false`);
+  return flag;
 }

@@ -6,7 +6,7 @@ import { SortedEntries } from '../sorted-entries.ts';
 import { allOf } from '../versioned-entries.ts';
 import type { JobTerms } from './job-operation.ts';
 
-/** What was added under the key of a job that runs, and waits for its end. */
+/** What `add` provides. As `JobEntry.next`: a successor, which waits until the job before it has ended. */
 export interface Next<T> {
   readonly data: Kept<T>;
   readonly terms: JobTerms;
@@ -28,6 +28,8 @@ export interface JobEntry<T> extends Next<T> {
   readonly error: string | undefined;
   /** Its place among the failed jobs; undefined: it is none. */
   readonly failure: number | undefined;
+  /** The job is suspected of crashing its thread, and runs without other jobs beside it. */
+  readonly isIsolated: boolean;
 }
 
 /** A job that was never taken. */
@@ -48,6 +50,7 @@ export function newJob<T>(
     next: undefined,
     error: undefined,
     failure: undefined,
+    isIsolated: false,
   };
 }
 
@@ -87,6 +90,7 @@ export class JobEntries<T> {
   set(job: JobEntry<T>): void {
     const isNew =
       job.attempt === 0 &&
+      !job.isIsolated &&
       Object.is(job.plannedAt, job.dueAt) &&
       (job.worker ?? job.next ?? job.error ?? job.failure) === undefined;
     const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(job.terms) : undefined;
@@ -114,7 +118,8 @@ export class JobEntries<T> {
   #indexOf(terms: JobTerms): number | undefined {
     const all = this.#terms;
     if (all.length > 0 && isSame(all[this.#lastIndex], terms)) return this.#lastIndex;
-    const name = `${terms.priority} ${terms.retries} ${terms.backoffMs} ${terms.everyMs}`;
+    const { priority, retries, backoffMs, everyMs, delayMs } = terms;
+    const name = `${priority} ${retries} ${backoffMs} ${everyMs} ${delayMs}`;
     if (!this.#indexes.has(name) && all.length < TERMS_MAX)
       this.#indexes.set(name, all.push(terms) - 1);
     this.#lastIndex = this.#indexes.get(name) ?? 0;
@@ -128,6 +133,7 @@ function isSame(one: JobTerms, other: JobTerms): boolean {
     Object.is(one.priority, other.priority) &&
     Object.is(one.retries, other.retries) &&
     Object.is(one.backoffMs, other.backoffMs) &&
+    Object.is(one.delayMs, other.delayMs) &&
     one.everyMs === other.everyMs
   );
 }

@@ -1,22 +1,137 @@
-/** What is kept and told of an attempt that has failed. */
+/** How a failed attempt is reported: as the stored text of its error, and as a diagnostics event. */
+import { inspect, types } from 'node:util';
 import { publish } from '../../runtime/log/events.ts';
 import type { JobEntry } from './job-entry.ts';
 
-const ERROR_LENGTH_MAX = 1000;
+/** In characters: for one error without its causes, and for the whole text. */
+const PART_LENGTH_MAX = 1000;
+const TEXT_LENGTH_MAX = 4000;
+/** How many nested errors are read, and how many are shown. */
+const VISITED_MAX = 1000;
+const PARTS_MAX = 16;
+/** The root cause comes last, so the final parts are always shown. */
+const FINAL_PARTS = 4;
+const NO_TEXT = 'an error without a text';
+const STANDARD_FIELDS = ['name', 'message', 'stack', 'cause', 'errors', 'error', 'suppressed'];
+const INSPECT = { depth: 3, breakLength: Infinity, maxArrayLength: 20, maxStringLength: 500 };
 
-/** By the one thread whose change has ended the attempt. */
-export function tellFailure<T>(object: string, job: JobEntry<T>, error: unknown): void {
-  const { key, attempt, terms } = job;
-  const retriesLeft = Math.max(0, terms.retries + 1 - attempt);
+interface Part {
+  /** How the value is related to the error before it. */
+  readonly label: string;
+  readonly value: unknown;
+}
+
+/** Called by the one thread whose change has ended the attempt. */
+export function publishFailure(
+  object: string,
+  { key, attempt }: JobEntry<unknown>,
+  retriesLeft: number,
+  error: unknown,
+): void {
   publish('job-failed', () => ({ object, key, attempt, retriesLeft, error }));
 }
 
-/** An error of the application's: its parts may be anything, and may throw themselves. */
-export function textOf(error: unknown): string {
+/** How many attempts remain if the job's current attempt counts. */
+export function retriesLeftOf({ attempt, terms }: JobEntry<unknown>): number {
+  return Math.max(0, terms.retries + 1 - attempt);
+}
+
+/** Describes any thrown value, with one line for each cause and aggregated error. Never throws. */
+export function errorText(thrown: unknown): string {
+  const parts = partsOf(thrown);
+  const omitted = Math.max(0, parts.length - PARTS_MAX);
+  const note = { label: '', value: `… ${omitted} more` };
+  if (omitted > 0) parts.splice(PARTS_MAX - FINAL_PARTS, omitted, note);
+  const lengthMax = Math.min(PART_LENGTH_MAX, Math.floor(TEXT_LENGTH_MAX / parts.length) - 1);
+  return parts.map(({ label, value }) => (label + describe(value)).slice(0, lengthMax)).join('\n');
+}
+
+/** Whether `thrown` is the reason of the aborted signal, or was caused by it. */
+export function isCausedBy(signal: AbortSignal, thrown: unknown): boolean {
+  if (!signal.aborted) return false;
+  let cause = thrown;
+  for (let depth = 0; depth < PARTS_MAX && cause !== undefined; depth++) {
+    if (cause === signal.reason) return true;
+    cause = fieldOf(cause, 'cause');
+  }
+  return false;
+}
+
+/** The thrown value and the errors nested in it, depth first, each object once. */
+function partsOf(thrown: unknown): Part[] {
+  const parts: Part[] = [];
+  const seen = new Set<unknown>();
+  const pending: Part[] = [{ label: '', value: thrown }];
+  while (pending.length > 0 && parts.length < VISITED_MAX) {
+    const part = pending.pop()!;
+    if (seen.has(part.value)) continue;
+    if (typeof part.value === 'object') seen.add(part.value);
+    parts.push(part);
+    pending.push(...nestedIn(part.value).reverse());
+  }
+  return parts;
+}
+
+function nestedIn(value: unknown): Part[] {
+  const errors = tryRead(() => (fieldOf(value, 'errors') as unknown[]).slice(0, VISITED_MAX));
+  const nested = tryRead(() => errors!.map((one) => ({ label: 'includes ', value: one }))) ?? [];
+  // A SuppressedError, from a disposal that failed, has `error` and `suppressed`.
+  if (tryRead(() => isError(value))) {
+    nested.push({ label: 'includes ', value: fieldOf(value, 'error') });
+    nested.push({ label: 'includes ', value: fieldOf(value, 'suppressed') });
+  }
+  nested.push({ label: 'caused by ', value: fieldOf(value, 'cause') });
+  return nested.filter((part) => part.value !== undefined);
+}
+
+function describe(value: unknown): string {
+  if (typeof value === 'string') return value;
+  return tryRead(() => (isError(value) ? describeError(value) : describeValue(value))) ?? NO_TEXT;
+}
+
+/** Only primitive fields, such as `code`: the errors of HTTP clients refer to requests with credentials. */
+function describeError(error: Error): string {
+  const fields: Record<string, unknown> = {};
+  for (const name of Object.keys(error).slice(0, PARTS_MAX)) {
+    const field = fieldOf(error, name);
+    const isPrimitive = field !== undefined && field !== Object(field);
+    if (isPrimitive && !STANDARD_FIELDS.includes(name)) fields[name] = field;
+  }
+  const [name, message] = [fieldOf(error, 'name') ?? 'Error', fieldOf(error, 'message') ?? ''];
+  const text = `${describeField(name)}: ${describeField(message)}`;
+  return Object.keys(fields).length === 0 ? text : `${text} ${inspect(fields, INSPECT)}`;
+}
+
+/** The object's own text comes first, so that truncation cannot remove it. */
+function describeValue(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (Object.getPrototypeOf(value) === null && Reflect.ownKeys(value).length === 0) return NO_TEXT;
+  const own = Array.isArray(value) ? undefined : tryRead(() => String(value));
+  if (own !== undefined && !own.startsWith('[object ')) return own;
+  const message = fieldOf(value, 'message');
+  const fields = tryRead(() => inspect(value, INSPECT)) ?? NO_TEXT;
+  return typeof message === 'string' ? `${message} ${fields}` : fields;
+}
+
+function describeField(field: unknown): string {
+  return typeof field === 'string' ? field : inspect(field, INSPECT);
+}
+
+/** Also recognizes errors from another realm. */
+function isError(value: unknown): value is Error {
+  return value instanceof Error || types.isNativeError(value);
+}
+
+function fieldOf(value: unknown, name: string): unknown {
+  if (typeof value !== 'object' || value === null) return undefined;
+  return tryRead(() => (value as Record<string, unknown>)[name]);
+}
+
+/** Getters, proxies and conversions of a thrown value may throw themselves. */
+function tryRead<T>(read: () => T): T | undefined {
   try {
-    const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-    return text.slice(0, ERROR_LENGTH_MAX);
+    return read();
   } catch {
-    return 'an error without a text';
+    return undefined;
   }
 }

@@ -1,6 +1,11 @@
-/** Changes of a TangoJobs, as the log has them. Each is made at the time that its caller's clock shows. */
+/**
+ * The operations of a TangoJobs, as the log stores them. `now` is the caller's clock. The meaning of a code
+ * never changes: new behaviour gets a new code, and the old code is still replayed (format-1-rules.ts).
+ */
+import { TangoError } from '../../actors/tango-error.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 
+// Format 1. Only TAKE, DELETE and PAUSE are still written.
 export const ADD = 0;
 export const TAKE = 1;
 export const FINISH = 2;
@@ -9,39 +14,119 @@ export const GIVE_BACK = 4;
 export const DELETE = 5;
 export const END_WORKER = 6;
 export const PAUSE = 7;
+// Format 2.
+export const SUBMIT = 8;
+export const TAKE_ISOLATED = 9;
+export const COMPLETE = 10;
+export const REJECT = 11;
+export const RELEASE = 12;
+export const LATE_ERROR = 13;
+export const FLAG_THREADS = 14;
+export const STOP_THREADS = 15;
+export const LEAVE = 16;
+export const RECOVER = 17;
 
-/** How a job is treated. */
+/** The maximum length of each operation, including its code. A longer operation is unknown. */
+export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> = {
+  [ADD]: 8,
+  [TAKE]: 3,
+  [FINISH]: 5,
+  [FAIL]: 6,
+  [GIVE_BACK]: 4,
+  [DELETE]: 2,
+  [END_WORKER]: 4,
+  [PAUSE]: 3,
+  [SUBMIT]: 9,
+  [TAKE_ISOLATED]: 3,
+  [COMPLETE]: 6,
+  [REJECT]: 7,
+  [RELEASE]: 6,
+  [LATE_ERROR]: 6,
+  [FLAG_THREADS]: 3,
+  [STOP_THREADS]: 3,
+  [LEAVE]: 3,
+  [RECOVER]: 4,
+};
+
+/** Bits that record what the log knows about a thread, until its end is recorded. */
+export const ThreadFlag = {
+  /** It has run several jobs at once, so a crash cannot be attributed to one job. */
+  CONCURRENT: 1,
+  /** It is about to be ended on purpose, so its end costs no attempt. */
+  ENDING: 2,
+  /** Its jobs were released, and it takes no more. */
+  STOPPED: 4,
+  /** It is exiting with running jobs, so a shutdown that follows does not refund their attempts. */
+  CRASHED: 8,
+} as const;
+export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];
+const ALL_FLAGS = 15;
+
+/** The options that stay with a job. */
 export interface JobTerms {
   readonly priority: number;
   readonly retries: number;
   readonly backoffMs: number;
-  /** undefined: it does not repeat. */
+  /** undefined: the job does not repeat. */
   readonly everyMs: number | undefined;
+  /**
+   * For a repeating job, the delay that its schedule began with. For any other job, 0 if it had no delay.
+   * Otherwise undefined, as for every job that was stored in format 1.
+   */
+  readonly delayMs: number | undefined;
 }
 
-/** One attempt of one job: a key may have had several jobs, and a job several attempts. */
-export type Run = readonly [key: string, number: number, attempt: number];
+/** Identifies one attempt. A released attempt keeps its number, so the worker is part of the identity. */
+export type Run = readonly [key: string, number: number, attempt: number, worker: SessionId];
 
+/** Format 1 identifies an attempt without its worker. */
+export type Format1Run = readonly [key: string, number: number, attempt: number];
+
+type Options = readonly [
+  priority: number,
+  retries: number,
+  backoffMs: number,
+  everyMs?: number | undefined,
+];
+
+export type Submit<T> = readonly [
+  typeof SUBMIT,
+  key: string,
+  data: T,
+  now: number,
+  delayMs: number | undefined,
+  ...Options,
+];
+
+export type LateError<T> = readonly [
+  typeof LATE_ERROR,
+  key: string,
+  data: T,
+  attempt: number,
+  dueAt: number,
+  error: string,
+];
+
+/** A thread is named by its incarnation. */
 export type Operation<T> =
-  | readonly [
-      typeof ADD,
-      key: string,
-      data: T,
-      dueAt: number,
-      priority: number,
-      retries: number,
-      backoffMs: number,
-      everyMs?: number,
-    ]
-  | readonly [typeof TAKE, worker: SessionId, now: number]
-  | readonly [typeof FINISH, ...run: Run, now: number]
-  | readonly [typeof FAIL, ...run: Run, now: number, error: string]
-  | readonly [typeof GIVE_BACK, ...run: Run]
+  | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Options]
+  | readonly [typeof TAKE | typeof TAKE_ISOLATED, worker: SessionId, now: number]
+  | readonly [typeof FINISH, ...run: Format1Run, now: number]
+  | readonly [typeof FAIL, ...run: Format1Run, now: number, error: string]
+  | readonly [typeof GIVE_BACK, ...run: Format1Run]
   | readonly [typeof DELETE, key: string]
   | readonly [typeof END_WORKER, worker: SessionId, now: number, keys: readonly string[]]
-  | readonly [typeof PAUSE, firstThread: number, lastThread: number];
+  | readonly [typeof PAUSE, firstThread: number, lastThread: number]
+  | Submit<T>
+  | readonly [typeof COMPLETE | typeof RELEASE, ...run: Run, now: number]
+  | readonly [typeof REJECT, ...run: Run, now: number, error: string]
+  | LateError<T>
+  | readonly [typeof FLAG_THREADS, threads: readonly number[], flag: ThreadFlag]
+  | readonly [typeof STOP_THREADS, threads: readonly number[], now: number]
+  | readonly [typeof LEAVE, thread: number, now: number]
+  | readonly [typeof RECOVER, thread: number, now: number, keys: readonly string[]];
 
-/** What a feed tells. */
+/** A change of a jobs object, as a feed reports it. */
 export type JobChange<T = unknown> =
   | { readonly add: string; readonly data: T }
   | { readonly take: true }
@@ -49,26 +134,68 @@ export type JobChange<T = unknown> =
   | { readonly fail: string; readonly error: string }
   | { readonly giveBack: readonly string[] }
   | { readonly delete: string }
-  | { readonly pause: true };
+  | { readonly pause: true }
+  /** These threads have stopped; the jobs that they still ran wait again. */
+  | { readonly stop: readonly number[] }
+  /** Bookkeeping about these threads that changes no job. */
+  | { readonly threads: readonly number[] };
 
-export function describeJobs(operation: unknown): JobChange {
-  const change = operation as Operation<unknown>;
+/** Throws ERR_UNSUPPORTED for an unknown operation. */
+export function describeJobs(change: unknown): JobChange {
+  checkOperation(change);
   switch (change[0]) {
     case ADD:
+    case SUBMIT:
       return { add: change[1], data: change[2] };
     case TAKE:
+    case TAKE_ISOLATED:
       return { take: true };
     case FINISH:
+    case COMPLETE:
       return { finish: change[1] };
     case FAIL:
+    case LATE_ERROR:
       return { fail: change[1], error: change[5] };
+    case REJECT:
+      return { fail: change[1], error: change[6] };
     case GIVE_BACK:
+    case RELEASE:
       return { giveBack: [change[1]] };
     case DELETE:
       return { delete: change[1] };
     case END_WORKER:
+    case RECOVER:
       return { giveBack: change[3] };
     case PAUSE:
       return { pause: true };
+    case FLAG_THREADS:
+      return { threads: change[1] };
+    case STOP_THREADS:
+      return { stop: change[1] };
+    case LEAVE:
+      return { stop: [change[1]] };
   }
+}
+
+/** Throws ERR_UNSUPPORTED for an unknown operation. The message contains no application data. */
+export function checkOperation(operation: unknown): asserts operation is Operation<unknown> {
+  if (!Array.isArray(operation)) throw unknownData('operation', `operation=${typeof operation}`);
+  const code = operation[0] as Operation<unknown>[0];
+  if (typeof code !== 'number' || !(operation.length <= OPERATION_LENGTHS[code])) {
+    const name = typeof code === 'number' ? code : typeof code;
+    throw unknownData('operation', `operation=${name}, length=${operation.length}`);
+  }
+  if (code === FLAG_THREADS) checkFlags('operation', operation[2]);
+}
+
+/** Throws ERR_UNSUPPORTED unless `flags` is a combination of known thread flags. */
+export function checkFlags(what: 'operation' | 'state', flags: unknown): asserts flags is number {
+  if (typeof flags === 'number' && (flags & ALL_FLAGS) === flags) return;
+  throw unknownData(what, `threadFlags=${typeof flags === 'number' ? flags : typeof flags}`);
+}
+
+/** The error for stored data that this version cannot interpret. `which` has the form `name=value`. */
+export function unknownData(what: 'operation' | 'state', which: string): TangoError {
+  const text = `unknown ${what}, probably written by a later version of tangolog`;
+  return new TangoError('ERR_UNSUPPORTED', `${text}: type=jobs, ${which}`);
 }

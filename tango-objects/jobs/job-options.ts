@@ -5,15 +5,15 @@ import type { JobTerms } from './job-operation.ts';
 export interface JobOptions {
   /** One job waits per key; by default the job gets a key of its own. */
   readonly key?: string | undefined;
-  /** How long it waits before it is due, at least 0; default 0, with `everyMs` that. */
+  /** Milliseconds until the job is due, at least 0; default 0, or `everyMs` for a repeating job. */
   readonly delayMs?: number | undefined;
   /** -1000 … 1000; default 0. Jobs of a higher priority come first. */
   readonly priority?: number | undefined;
   /** How often it is tried again after it has failed, 0 … 1,000,000; default 10. */
   readonly retries?: number | undefined;
-  /** The pause before the first retry, which then doubles, up to an hour; default 1000. */
+  /** Milliseconds before the first retry; default 1000. Doubles with each retry until it reaches an hour. */
   readonly backoffMs?: number | undefined;
-  /** Repeats the job at these distances, at least 1; needs a `key`. */
+  /** Repeat interval in milliseconds, at least 1; needs a `key`. */
   readonly everyMs?: number | undefined;
 }
 
@@ -22,32 +22,30 @@ const PRIORITY_MAX = 1000;
 const RETRIES_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1024;
 
-/** A job as it was asked for. */
+/** Checked options. `terms.delayMs` is the caller's value, without a default. */
 export interface AskedJob {
   readonly key: string | undefined;
-  readonly delayMs: number;
   readonly terms: JobTerms;
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */
 export function checkJob(options: JobOptions): AskedJob {
   checkKeys('add', options, NAMES);
-  const { key, everyMs, delayMs = everyMs ?? 0, priority = 0, retries = 10 } = options;
-  const { backoffMs = 1000 } = options;
+  const { key, everyMs, delayMs, priority = 0, retries = 10, backoffMs = 1000 } = options;
   if (key !== undefined) checkKey(key);
   if (everyMs !== undefined) {
     checkMs('everyMs', everyMs, 1);
     if (key === undefined) throw invalid('key', key, 'the key of a job that repeats');
   }
-  checkMs('delayMs', delayMs);
+  if (delayMs !== undefined) checkMs('delayMs', delayMs);
   checkMs('backoffMs', backoffMs);
   checkInteger('priority', priority, -PRIORITY_MAX, PRIORITY_MAX);
   checkInteger('retries', retries, 0, RETRIES_MAX);
-  return { key, delayMs, terms: { priority, retries, backoffMs, everyMs } };
+  return { key, terms: { priority, retries, backoffMs, everyMs, delayMs } };
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */
-export function checkKey(key: unknown): void {
+export function checkKey(key: unknown): asserts key is string {
   if (typeof key === 'string' && key !== '' && key.length <= KEY_LENGTH_MAX) return;
   throw invalid('key', key, `a string of 1 to ${KEY_LENGTH_MAX} characters`);
 }

@@ -1,57 +1,47 @@
 /**
- * The jobs of a TangoJobs and what becomes of them, decided by the log alone:
- *
- *   add ──▶ waiting ──take──▶ running ──finish──▶ gone, or waiting for its next time
- *              ▲                 │
- *              └──── a pause ────┴──fail, or its thread ends──▶ failed, once its retries are used up
- *
- * A trial and a checkpoint begin in O(1), however many jobs there are.
+ * The state of a TangoJobs: its jobs, indexed by state, and what is known about the threads that run them.
+ * The transitions are in job-rules.ts. A trial and a checkpoint begin in O(1), however many jobs there are.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import { contentOf, keep, shown } from '../kept-value.ts';
+import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { SortedEntries } from '../sorted-entries.ts';
 import { allOf } from '../versioned-entries.ts';
 import { JobEntries, type JobEntry, type Next, newJob } from './job-entry.ts';
-import type { JobTerms, Run } from './job-operation.ts';
+import { type Run, ThreadFlag } from './job-operation.ts';
 import { JobQueue } from './job-queue.ts';
+import { decodeState, encodeStates } from './job-state.ts';
 
-const HOUR_MS = 3_600_000;
-/** From here on the pause is an hour anyway, and 2 ** 1024 times 0 would be no number. */
-const DOUBLINGS_MAX = 40;
-/** The failed jobs that are kept. */
+/** How many failed jobs are retained. */
 const FAILED_MAX = 1000;
-/** Of processes that are about to end: more than a cluster has at once. */
+/** How many drained processes are remembered: more than a cluster has at once. */
 const PAUSES_MAX = 256;
-export const THREAD_ENDED = 'the thread that ran it has ended';
+/** How many threads have flags. Flags are removed after their thread has ended, if the object is open. */
+const FLAGGED_MAX = 4096;
 
-/** A job that no thread runs, as it is exported and imported. */
-export interface SavedJob<T> {
-  readonly key: string;
-  readonly data: T;
-  readonly terms: JobTerms;
-  readonly dueAt: number;
-  readonly plannedAt: number;
-  readonly attempt: number;
-  readonly error: string | undefined;
-  readonly isFailed: boolean;
-}
+export type JobState = 'waiting' | 'running' | 'failed';
 
 export class JobTable<T> {
   readonly #jobs = new JobEntries<T>();
-  /** The key of each job is in one of these three. */
-  readonly #waiting = new JobQueue((key) => this.#jobs.numberOf(key));
+  /** A waiting job is in one of three queues: see #queueOf(). */
+  readonly #scheduled = this.#newQueue();
+  readonly #immediate = this.#newQueue();
+  readonly #isolated = this.#newQueue();
+  /** The keys of running jobs, by worker. */
   readonly #running = new Map<SessionId, Set<string>>();
+  /** The thread of each isolated job that is running. */
+  readonly #runningIsolated = new Map<string, number>();
   readonly #failed = new SortedEntries<number, string>();
   #added = 0;
   #failures = 0;
-  /** Threads [first, last] that take no more jobs, by the first. */
+  /** Ranges of threads that take no more jobs: first → last. */
   #paused: ReadonlyMap<number, number> = new Map();
+  #flags: ReadonlyMap<number, number> = new Map();
   /** On trial: what each change has replaced. */
   #replaced: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
 
   get waiting(): number {
-    return this.#waiting.size;
+    return this.#scheduled.size + this.#immediate.size + this.#isolated.size;
   }
 
   get running(): number {
@@ -70,56 +60,64 @@ export class JobTable<T> {
     return this.#jobs.get(key) !== undefined;
   }
 
-  *list(state: 'waiting' | 'running' | 'failed'): Iterable<JobEntry<T>> {
-    let keys = this.#waiting.keys();
-    if (state === 'running') keys = this.workers().flatMap((worker) => this.keysOf(worker));
-    if (state === 'failed') keys = allOf(this.#failed.cursor(), ({ value }) => value);
-    for (const key of keys) yield this.#jobs.get(key)!;
+  /** Waiting jobs come in the order in which they are taken once they are due. */
+  *list(state: JobState): Iterable<JobEntry<T>> {
+    if (state === 'waiting') {
+      yield* this.#entries(this.#isolated.keys());
+      yield* merge(this.#entries(this.#immediate.keys()), this.#entries(this.#scheduled.keys()));
+    } else if (state === 'running') {
+      for (const worker of this.workers()) {
+        yield* this.#entries([...this.#running.get(worker)!].sort());
+      }
+    } else yield* this.#entries(allOf(this.#failed.cursor(), ({ value }) => value));
   }
 
-  /** When the next job is due; Infinity: none waits. */
+  /** The earliest `dueAt` of a waiting job; Infinity if there is none. */
   firstDue(): number {
-    return this.#waiting.firstDue();
+    const queues = [this.#scheduled, this.#immediate, this.#isolated];
+    return Math.min(...queues.map((queue) => queue.firstDue()));
   }
 
-  /** The key of the job that a thread would take now. */
-  next(worker: SessionId, now: number): string | undefined {
-    return this.isPaused(incarnationOf(worker)) ? undefined : this.#waiting.next(now);
+  /** From when on next() finds a job for the thread; Infinity if no job is waiting for it. */
+  dueAt(thread: number, isIsolated: boolean): number {
+    if (!this.#mayTake(thread, isIsolated)) return Number.POSITIVE_INFINITY;
+    if (isIsolated) return this.#isolated.firstDue();
+    return this.#immediate.size > 0 ? Number.NEGATIVE_INFINITY : this.#scheduled.firstDue();
   }
 
-  /** Of a job that runs. */
-  runOf(key: string): Run {
-    const { number, attempt } = this.#jobs.get(key)!;
-    return [key, number, attempt];
+  /** The key of the job that the worker would take now, among either the isolated jobs or the others. */
+  next(worker: SessionId, now: number, isIsolated: boolean): string | undefined {
+    if (!this.#mayTake(incarnationOf(worker), isIsolated)) return undefined;
+    if (isIsolated) return this.#isolated.next(now);
+    const immediate = this.#immediate.next(Number.POSITIVE_INFINITY);
+    const scheduled = this.#scheduled.next(now);
+    if (immediate === undefined || scheduled === undefined) return immediate ?? scheduled;
+    return precedes(this.get(immediate)!, this.get(scheduled)!) ? immediate : scheduled;
   }
 
-  isRunning([key, number, attempt]: Run): boolean {
+  /** The job, if this attempt is still running. */
+  runningJob([key, number, attempt, worker]: Run): JobEntry<T> | undefined {
     const job = this.#jobs.get(key);
-    return job?.worker !== undefined && job.number === number && job.attempt === attempt;
+    const isRunning = job?.worker === worker && job.number === number && job.attempt === attempt;
+    return isRunning ? job : undefined;
   }
 
+  /** Whether a thread in the inclusive range is running a job. */
   hasWorkers(first: number, last: number): boolean {
-    for (const worker of this.workers()) {
-      const thread = incarnationOf(worker);
-      if (thread >= first && thread <= last) return true;
-    }
-    return false;
+    return this.workers()
+      .map(incarnationOf)
+      .some((thread) => thread >= first && thread <= last);
   }
 
-  /** Threads that run jobs. */
+  /** The sessions under which jobs are running. A thread may have several. */
   workers(): SessionId[] {
     return [...this.#running.keys()].sort((one, other) => one - other);
   }
 
-  /** The keys of `most` of its jobs. */
-  keysOf(worker: SessionId, most?: number): string[] {
-    return [...(this.#running.get(worker) ?? [])].sort().slice(0, most);
-  }
-
-  /** `thread`: its incarnation. */
-  isPaused(thread: number): boolean {
-    for (const [first, last] of this.#paused) if (thread >= first && thread <= last) return true;
-    return false;
+  /** The sorted keys of the jobs that the thread is running. */
+  keysOf(thread: number): string[] {
+    const own = this.workers().filter((worker) => incarnationOf(worker) === thread);
+    return own.flatMap((worker) => [...this.#running.get(worker)!]).sort();
   }
 
   pause(first: number, last: number): void {
@@ -127,68 +125,53 @@ export class JobTable<T> {
     this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
   }
 
-  /** Under the key of a job that waits, it takes the place of that, and is never due later. */
-  add(key: string, data: T, terms: JobTerms, dueAt: number): void {
-    const next = { data: keep(data), terms, dueAt };
-    const job = this.#jobs.get(key);
-    if (job?.worker !== undefined) this.#set({ ...job, next: merged(job.next, next) });
-    else if (job === undefined || job.failure !== undefined) this.#begin(key, next);
-    else {
-      const plannedAt = Math.min(job.plannedAt, dueAt);
-      this.#set({ ...job, ...merged(job, next), plannedAt });
+  flaggedThreads(): Iterable<number> {
+    return this.#flags.keys();
+  }
+
+  hasFlag(thread: number, flag: ThreadFlag): boolean {
+    return ((this.#flags.get(thread) ?? 0) & flag) !== 0;
+  }
+
+  addFlag(threads: readonly number[], flag: ThreadFlag): void {
+    const flags = new Map(this.#flags);
+    for (const thread of threads) flags.set(thread, (flags.get(thread) ?? 0) | flag);
+    this.#flags = new Map([...flags].slice(-FLAGGED_MAX));
+  }
+
+  clearFlags(thread: number): void {
+    if (this.#flags.has(thread)) {
+      this.#flags = new Map([...this.#flags].filter(([other]) => other !== thread));
     }
   }
 
-  take(worker: SessionId, now: number): JobEntry<T> | undefined {
-    const key = this.next(worker, now);
-    if (key === undefined) return undefined;
-    const job = this.#jobs.get(key)!;
-    const taken = { ...job, worker, attempt: job.attempt + 1 };
-    this.#set(taken);
-    return taken;
+  /** A job with the next number, which is not in the table until it is set. */
+  create(key: string, next: Next<T>): JobEntry<T> {
+    return newJob(key, ++this.#added, next);
   }
 
-  /** False: the job was deleted, or is another thread's. */
-  finish(run: Run, now: number): boolean {
-    if (!this.isRunning(run)) return false;
-    const job = this.#jobs.get(run[0])!;
-    this.#remove(job);
-    this.#goOn(job, now);
-    return true;
+  /** Adds the job, or replaces the job with its key. */
+  set(job: JobEntry<T>): void {
+    this.#replace(job.key, this.#jobs.get(job.key), job);
   }
 
-  /** As finish(). */
-  fail(run: Run, now: number, error: string): boolean {
-    if (!this.isRunning(run)) return false;
-    this.#retry(this.#jobs.get(run[0])!, now, error);
-    return true;
+  /** Sets the job as the most recent failed job. */
+  setFailed(job: JobEntry<T>): void {
+    this.set({ ...job, worker: undefined, failure: ++this.#failures });
   }
 
-  /** As finish(). The attempt does not count. */
-  giveBack(run: Run): boolean {
-    if (!this.isRunning(run)) return false;
-    const job = this.#jobs.get(run[0])!;
-    this.#wait({ ...job, attempt: job.attempt - 1 });
-    return true;
+  /** Call after setFailed(): removes the oldest failed job if there are too many. */
+  limitFailed(): void {
+    if (this.#failed.size <= FAILED_MAX) return;
+    const [oldest] = this.list('failed');
+    this.delete(oldest.key);
   }
 
-  /** Whether there was one. */
+  /** Returns whether the key had a job. */
   delete(key: string): boolean {
     const job = this.#jobs.get(key);
-    if (job === undefined) return false;
-    this.#remove(job);
-    return true;
-  }
-
-  /** The thread has ended; `keys`: some of its jobs. Returns those that it still had. */
-  end(worker: SessionId, now: number, keys: readonly string[]): JobEntry<T>[] {
-    const lost: JobEntry<T>[] = [];
-    for (const key of keys) {
-      const job = this.#jobs.get(key);
-      if (job?.worker === worker) lost.push(job);
-    }
-    for (const job of lost) this.#retry(job, now, THREAD_ENDED);
-    return lost;
+    if (job !== undefined) this.#replace(key, job, undefined);
+    return job !== undefined;
   }
 
   /** What follows is on trial, until the returned function takes it back. */
@@ -199,6 +182,7 @@ export class JobTable<T> {
     const added = this.#added;
     const failures = this.#failures;
     const paused = this.#paused;
+    const flags = this.#flags;
     return nestable(() => {
       this.#replaced = undefined;
       while (replaced.length > length) {
@@ -209,100 +193,56 @@ export class JobTable<T> {
       this.#added = added;
       this.#failures = failures;
       this.#paused = paused;
+      this.#flags = flags;
     });
   }
 
-  /** The counters, then each job, as they are now: restore() takes them in this order. */
+  /** The elements of a checkpoint of the current state. Later changes do not affect them. */
   states(): Iterable<unknown> {
-    return statesOf(
-      [this.#added, this.#failures, ...[...this.#paused].flat()],
-      this.#jobs.frozen(),
-    );
+    const counters = { added: this.#added, failures: this.#failures, paused: this.#paused };
+    return encodeStates(counters, this.#flags, this.#jobs.frozen());
   }
 
-  /** In the order in which they would be taken. As if every thread had ended. */
-  *saved(): Iterable<SavedJob<T>> {
-    for (const state of ['waiting', 'running', 'failed'] as const) {
-      for (const job of this.list(state)) {
-        const { data, terms, dueAt } = job.next === undefined ? job : merged(job, job.next);
-        const { key, plannedAt, attempt, error } = job;
-        const isFailed = state === 'failed';
-        yield { key, data: shown(data), terms, dueAt, plannedAt, attempt, error, isFailed };
+  /** Takes one element of states(). Throws ERR_UNSUPPORTED for an unknown element. */
+  restore(element: unknown): void {
+    const state = decodeState<T>(element);
+    if ('job' in state) this.set(state.job);
+    else if ('flags' in state) this.#flags = state.flags;
+    else {
+      this.#added = state.added;
+      this.#failures = state.failures;
+      this.#paused = state.paused;
+    }
+  }
+
+  #newQueue(): JobQueue {
+    return new JobQueue((key) => this.#jobs.numberOf(key));
+  }
+
+  /** A job without a delay is due whatever the clock shows, so a clock that is set back cannot stall it. */
+  #queueOf({ isIsolated, attempt, terms }: JobEntry<T>): JobQueue {
+    if (isIsolated) return this.#isolated;
+    const isImmediate = attempt === 0 && terms.delayMs === 0 && terms.everyMs === undefined;
+    return isImmediate ? this.#immediate : this.#scheduled;
+  }
+
+  /** A process runs one isolated job at a time, because a job may crash the whole process. */
+  #mayTake(thread: number, isIsolated: boolean): boolean {
+    if (isIsolated) {
+      if (this.#isolated.size === 0) return false;
+      for (const other of this.#runningIsolated.values()) {
+        if (isSameProcess(thread, other)) return false;
       }
     }
+    for (const [first, last] of this.#paused) if (thread >= first && thread <= last) return false;
+    return !this.hasFlag(thread, ThreadFlag.STOPPED);
   }
 
-  put({ isFailed, data, ...job }: SavedJob<T>): void {
-    const failure = isFailed ? ++this.#failures : undefined;
-    const [number, worker, next] = [++this.#added, undefined, undefined];
-    this.#set({ ...job, data: keep(data), number, worker, next, failure });
+  *#entries(keys: Iterable<string>): Generator<JobEntry<T>, undefined> {
+    for (const key of keys) yield this.#jobs.get(key)!;
   }
 
-  restore(state: unknown): void {
-    const values = state as never[];
-    if (typeof values[0] === 'number') {
-      const [added, failures, ...paused] = values as number[];
-      this.#added = added;
-      this.#failures = failures;
-      for (let i = 0; i < paused.length; i += 2) this.pause(paused[i], paused[i + 1]);
-      return;
-    }
-    const [key, number, attempt, worker, error, failure, own, next] = values;
-    const later = next === undefined ? undefined : nextOf<T>(next);
-    const plannedAt = (own as number[])[OWN_PLANNED_AT];
-    const job = newJob(key, number, nextOf<T>(own));
-    this.#set({ ...job, plannedAt, attempt, worker, error, failure, next: later });
-  }
-
-  #begin(key: string, next: Next<T>): void {
-    this.#set(newJob(key, ++this.#added, next));
-  }
-
-  /** What follows a job that has ended for good: what was added meanwhile, or its next time. */
-  #goOn(job: JobEntry<T>, now: number): void {
-    const { key, data, terms, plannedAt, next } = job;
-    const { everyMs } = terms;
-    if (everyMs === undefined) {
-      if (next !== undefined) this.#begin(key, next);
-      return;
-    }
-    const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
-    const again = { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
-    this.#begin(key, next === undefined ? again : merged(again, next));
-  }
-
-  #retry(job: JobEntry<T>, now: number, error: string): void {
-    const { retries, backoffMs, everyMs } = job.terms;
-    if (job.attempt <= retries) {
-      const pauseMs = Math.min(backoffMs * 2 ** Math.min(job.attempt - 1, DOUBLINGS_MAX), HOUR_MS);
-      return this.#wait({ ...job, error, dueAt: now + pauseMs });
-    }
-    if (job.next !== undefined || everyMs !== undefined) {
-      this.#remove(job);
-      return this.#goOn(job, now);
-    }
-    this.#set({ ...job, worker: undefined, error, failure: ++this.#failures });
-    if (this.#failed.size > FAILED_MAX) {
-      const [oldest] = this.list('failed');
-      this.#remove(oldest);
-    }
-  }
-
-  /** The job waits again, with what was added while it ran. */
-  #wait(job: JobEntry<T>): void {
-    const added = job.next && merged(job, job.next);
-    this.#set({ ...job, ...added, worker: undefined, next: undefined });
-  }
-
-  #set(job: JobEntry<T>): void {
-    this.#replace(job.key, this.#jobs.get(job.key), job);
-  }
-
-  #remove(job: JobEntry<T>): void {
-    this.#replace(job.key, job, undefined);
-  }
-
-  /** The queue asks for the numbers of its jobs: a job leaves it BEFORE its entry changes. */
+  /** A queue reads the numbers of its jobs, so a job leaves its queue BEFORE its entry changes. */
   #replace(key: string, before: JobEntry<T> | undefined, job: JobEntry<T> | undefined): void {
     const running = this.#running;
     this.#replaced?.push({ key, before });
@@ -310,39 +250,36 @@ export class JobTable<T> {
       const keys = running.get(before.worker)!;
       keys.delete(key);
       if (keys.size === 0) running.delete(before.worker);
+      if (before.isIsolated) this.#runningIsolated.delete(key);
     } else if (before?.failure !== undefined) this.#failed.delete(before.failure);
-    else if (before !== undefined) this.#waiting.delete(before);
+    else if (before !== undefined) this.#queueOf(before).delete(before);
     if (job === undefined) return this.#jobs.delete(key);
     this.#jobs.set(job);
     const { worker, failure } = job;
-    if (worker !== undefined)
+    if (worker !== undefined) {
       running.set(worker, (running.get(worker) ?? new Set<string>()).add(key));
-    else if (failure !== undefined) this.#failed.set(failure, key, 0);
-    else this.#waiting.add(job);
+      if (job.isIsolated) this.#runningIsolated.set(key, incarnationOf(worker));
+    } else if (failure !== undefined) this.#failed.set(failure, key, 0);
+    else this.#queueOf(job).add(job);
   }
 }
 
-function* statesOf<T>(counters: number[], jobs: Iterable<JobEntry<T>>): Iterable<unknown> {
-  yield counters;
-  for (const job of jobs) {
-    const { key, number, attempt, worker, next, error, failure, plannedAt } = job;
-    const own = [...listOf(job), plannedAt];
-    yield [key, number, attempt, worker, error, failure, own, next && listOf(next)];
+/** The order of a JobQueue. */
+function precedes<T>(one: JobEntry<T>, other: JobEntry<T>): boolean {
+  const order = other.terms.priority - one.terms.priority || one.dueAt - other.dueAt;
+  return (order || one.number - other.number) < 0;
+}
+
+/** Merges two sorted sequences lazily. */
+function* merge<T>(
+  some: Iterable<JobEntry<T>>,
+  others: Generator<JobEntry<T>, undefined>,
+): Iterable<JobEntry<T>> {
+  let other = others.next().value;
+  for (const job of some) {
+    for (; other !== undefined && precedes(other, job); other = others.next().value) yield other;
+    yield job;
   }
-}
-
-function merged<T>(before: Next<T> | undefined, { data, terms, dueAt }: Next<T>): Next<T> {
-  return { data, terms, dueAt: Math.min(before?.dueAt ?? dueAt, dueAt) };
-}
-
-/** Where the states of jobs have it, behind what listOf() gives. */
-const OWN_PLANNED_AT = 6;
-
-function listOf<T>({ data, terms, dueAt }: Next<T>): unknown[] {
-  return [contentOf(data), dueAt, terms.priority, terms.retries, terms.backoffMs, terms.everyMs];
-}
-
-function nextOf<T>(list: readonly unknown[]): Next<T> {
-  const [data, dueAt, priority, retries, backoffMs, everyMs] = list as [T, ...number[]];
-  return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs } };
+  if (other !== undefined) yield other;
+  yield* others;
 }

@@ -1,150 +1,101 @@
 /**
- * Callers of work() in this thread. Each runs one job after the other; only the one in front of their line
- * waits for the next job, with one timer for the earliest that is due.
+ * The loops of work() in this thread, one for each unit of concurrency. Each loop runs one job after the
+ * other. Idle loops form a queue, and only the first of them waits for the next job.
  */
-import { TangoError } from '../../actors/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { abortedError } from '../../runtime/log/arguments.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitingLine } from '../waiting-line.ts';
-import type { Job } from './job.ts';
+import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
+import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
+import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 
-/** Clocks are set, and machines sleep: a job that is due later is looked for again. */
-const LOOK_MS_MAX = 60_000;
-/** After an error that may pass, such as a full log. */
-const PAUSE_MS = 500;
-/** No job of this object can be taken any more. */
-const FINAL: ReadonlySet<string> = new Set(['ERR_CORRUPT', 'ERR_DROPPED', 'ERR_UNSUPPORTED']);
+/** The longest delay of a timer. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** What workers need of the object. */
-export interface JobSource<T> {
-  /** When the next job is due that this thread may take; Infinity: none is there. */
-  dueAt(): number;
-  /** Resolves after a change with which `isDone` returns true. */
+/** What the loops need from their TangoJobs. */
+export interface JobSource {
+  /** When the next job of that kind is due for this thread; Infinity if there is none. */
+  dueAt(kind: TakeKind): number;
+  /** Resolves once `isDone` returns true. It is called after each change, and many times a second anyway. */
   until(isDone: () => boolean, signal: AbortSignal): Promise<unknown>;
-  /** undefined: other threads were faster. */
-  take(): Promise<Job<T> | undefined>;
-  /** False: the view has seen the end of this attempt. */
-  isRunning(job: Job<T>): boolean;
-  finish(job: Job<T>): Promise<unknown>;
-  fail(job: Job<T>, error: unknown): Promise<unknown>;
-  giveBack(job: Job<T>): Promise<unknown>;
-  /** The job's function has ended, and the log knows. */
-  ended(job: Job<T>): void;
 }
 
-export type RunJob<T> = (job: Job<T>) => unknown;
-
 export class JobWorkers<T> {
-  readonly #source: JobSource<T>;
+  readonly #source: JobSource;
+  readonly #jobs: RunningJobs<T>;
   readonly #line = new WaitingLine();
 
-  constructor(source: JobSource<T>) {
+  constructor(source: JobSource, jobs: RunningJobs<T>) {
     this.#source = source;
+    this.#jobs = jobs;
   }
 
-  /** Resolves once `signal` is raised or the log is closed, and the jobs have ended. */
+  /** Resolves once `signal` is aborted or the log is closed, and the current job has ended. */
   async work(run: RunJob<T>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const job = await this.#next(signal);
-        if (signal.aborted) return void (await this.#end(job, () => this.#source.giveBack(job)));
-        await this.#run(job, run);
+        await this.#jobs.run(await this.#next(signal), run, signal);
       } catch (error) {
+        // Also after an abort: the result of the last job may not be on the disk.
+        if (codeOf(error) === 'ERR_DISK_FAILED') throw error;
         if (signal.aborted || codeOf(error) === 'ERR_CLOSED') return;
-        if (FINAL.has(codeOf(error))) throw error;
-        await pause(PAUSE_MS, signal);
+        if (isPermanent(error)) throw error;
+        await pauseBeforeRetry(signal);
       }
     }
   }
 
-  async #next(signal: AbortSignal): Promise<Job<T>> {
+  async #next(signal: AbortSignal): Promise<Attempt<T>> {
     for (let isBack = false; ; isBack = true) {
       await this.#line.stand(signal, isBack);
-      let taking: Promise<Job<T> | undefined>;
+      let taking: Promise<Attempt<T> | undefined> | undefined;
       try {
-        await this.#untilDue(signal);
-        taking = this.#source.take();
+        while (taking === undefined) {
+          if (signal.aborted) throw abortedError(signal);
+          const kind = this.#choose();
+          if (kind === undefined) await this.#wait(signal);
+          else taking = this.#jobs.take(kind);
+        }
       } finally {
+        stopChoosing(this);
         this.#line.leave();
       }
-      const job = await taking;
-      if (job !== undefined) return job;
+      const attempt = await taking;
+      if (attempt !== undefined) return attempt;
     }
   }
 
-  /** Rejects with ERR_ABORTED. */
-  async #untilDue(signal: AbortSignal): Promise<void> {
-    for (;;) {
-      // It may have been raised while another thread got the job.
-      if (signal.aborted) throw abortedError(signal);
-      const dueAt = this.#source.dueAt();
-      const waitMs = dueAt - Date.now();
-      if (waitMs <= 0) return;
-      const isEarlier = (): boolean => this.#source.dueAt() < dueAt;
-      if (dueAt === Number.POSITIVE_INFINITY) {
-        // A timer and a signal of its own would cost more than the next job.
-        await this.#source.until(isEarlier, signal);
-        continue;
-      }
-      const wait = new AbortController();
-      const stop = (): void => wait.abort();
-      const forget = whenAborted(signal, stop);
-      const timer = setTimeout(stop, Math.min(waitMs, LOOK_MS_MAX));
-      try {
-        await this.#source.until(isEarlier, wait.signal);
-      } catch (error) {
-        if (signal.aborted || !wait.signal.aborted) throw error;
-      } finally {
-        clearTimeout(timer);
-        forget();
-      }
-    }
-  }
-
-  async #run(job: Job<T>, run: RunJob<T>): Promise<void> {
+  #choose(): TakeKind | undefined {
+    this.#jobs.checkOpen();
     const source = this.#source;
-    let end = (): Promise<unknown> => source.finish(job);
+    const now = Date.now();
+    return chooseTake(this, source.dueAt('ordinary') <= now, source.dueAt('isolated') <= now);
+  }
+
+  /**
+   * Resolves when a job may be available. Each check reads the clock, so a clock that jumps is noticed. The
+   * timer only makes a job start on time between two checks.
+   */
+  async #wait(signal: AbortSignal): Promise<void> {
+    const dueAt = this.#source.dueAt('ordinary');
+    const isDone = (): boolean =>
+      this.#choose() !== undefined || this.#source.dueAt('ordinary') < dueAt;
+    const waitMs = dueAt - Date.now();
+    // No timer is needed, and a timer with its own signal would cost more than the next job.
+    if (waitMs <= 0 || waitMs > TIMER_MS_MAX)
+      return void (await this.#source.until(isDone, signal));
+    const wait = new AbortController();
+    const stop = (): void => wait.abort();
+    const forget = whenAborted(signal, stop);
+    const timer = setTimeout(stop, waitMs);
     try {
-      await run(job);
+      await this.#source.until(isDone, wait.signal);
     } catch (error) {
-      end = () => source.fail(job, error);
-    }
-    if (source.isRunning(job)) await this.#end(job, end);
-    else source.ended(job);
-  }
-
-  /** Says it until the log has it: otherwise the job would stay with this thread. */
-  async #end(job: Job<T>, end: () => Promise<unknown>): Promise<void> {
-    try {
-      for (;;) {
-        try {
-          return void (await end());
-        } catch (error) {
-          if (codeOf(error) === 'ERR_CLOSED' || FINAL.has(codeOf(error))) throw error;
-          await pause(PAUSE_MS);
-        }
-      }
+      if (signal.aborted || !wait.signal.aborted) throw error;
     } finally {
-      this.#source.ended(job);
+      clearTimeout(timer);
+      forget();
     }
   }
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof TangoError ? error.code : '';
-}
-
-/** Ends early if the signal is raised. Keeps the thread alive. */
-function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const forget = whenAborted(signal, () => {
-      clearTimeout(timer);
-      resolve();
-    });
-    const timer = setTimeout(() => {
-      forget();
-      resolve();
-    }, ms);
-  });
 }

@@ -1,42 +1,39 @@
-/** A job, as the function that does it gets it. */
+/** A job, as the function of `work` receives it. */
 import { TangoError } from '../../actors/tango-error.ts';
 import { ownCopyOf } from '../kept-value.ts';
 import type { JobEntry } from './job-entry.ts';
-import type { Run } from './job-operation.ts';
 
-/** How a job ends before its function does. False: the thread no longer has it. */
-export interface JobEnd {
+/** Connects a job with its attempt. The finish calls return false if the thread no longer has the job. */
+export interface JobControl {
+  signal(): AbortSignal;
   isInBody(): boolean;
-  finish(run: Run): Promise<boolean>;
-  finishSync(run: Run): boolean;
+  finish(): Promise<boolean>;
+  finishSync(): boolean;
 }
 
 export class Job<T = unknown> {
   readonly key: string;
-  /** A copy of its own for each attempt. */
+  /** A separate copy for each attempt. */
   readonly data: T;
-  /** How often the job was begun, this time included. */
+  /** The number of this attempt, from 1. An attempt that a shutdown interrupted is not counted. */
   readonly attempt: number;
-  /** @internal */
-  readonly run: Run;
-  readonly #end: JobEnd;
-  readonly #lost = new AbortController();
+  readonly #control: JobControl;
 
   /** @internal */
-  constructor({ key, number, attempt, data }: JobEntry<T>, end: JobEnd) {
+  constructor({ key, attempt, data }: JobEntry<T>, control: JobControl) {
     this.key = key;
     this.data = ownCopyOf(data);
     this.attempt = attempt;
-    this.run = [key, number, attempt];
-    this.#end = end;
+    this.#control = control;
   }
 
   /**
-   * Raised when the thread loses the job: it was deleted, the log is closed, or the process was cut off from
-   * the cluster.
+   * Aborted when the thread loses the job: the job was deleted, its object was dropped, the log or the pool
+   * was closed, or the process was cut off from the cluster. A computation that never awaits can poll
+   * `job.signal.aborted`, if it reads this property each time.
    */
   get signal(): AbortSignal {
-    return this.#lost.signal;
+    return this.#control.signal();
   }
 
   /**
@@ -45,22 +42,17 @@ export class Job<T = unknown> {
    * transaction around it.
    */
   async finish(): Promise<void> {
-    if (this.#end.isInBody()) return this.finishSync();
-    if (!(await this.#end.finish(this.run))) throw lostError(this.key);
+    if (this.#control.isInBody()) return this.finishSync();
+    if (!(await this.#control.finish())) throw lostError(this.key);
   }
 
   /** As finish; blocks. */
   finishSync(): void {
-    if (!this.#end.finishSync(this.run)) throw lostError(this.key);
-  }
-
-  /** @internal */
-  lose(reason: unknown = lostError(this.key)): void {
-    this.#lost.abort(reason);
+    if (!this.#control.finishSync()) throw lostError(this.key);
   }
 }
 
-function lostError(key: string): TangoError {
+export function lostError(key: string): TangoError {
   const text = `the job was deleted, or another thread has it: key=${JSON.stringify(key)}`;
   return new TangoError('ERR_SESSION_EXPIRED', text);
 }

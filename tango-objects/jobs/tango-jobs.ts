@@ -12,40 +12,58 @@ import {
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
+import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
-import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import { shown } from '../kept-value.ts';
-import { Job } from './job.ts';
-import type { JobEntry } from './job-entry.ts';
-import { tellFailure, textOf } from './job-failure.ts';
+import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import {
-  ADD,
+  ANY_TERM,
+  firstSessionOf,
+  incarnationOf,
+  type SessionId,
+} from '../../runtime/objects/sessions/own-session.ts';
+import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
+import { isSameProcess } from '../../shared-memory/process-table.ts';
+import { shown } from '../kept-value.ts';
+import type { Job } from './job.ts';
+import { publishFailure, retriesLeftOf } from './job-failure.ts';
+import {
+  COMPLETE,
   DELETE,
   describeJobs,
-  END_WORKER,
-  FAIL,
-  FINISH,
-  GIVE_BACK,
+  FLAG_THREADS,
+  LEAVE,
   type Operation,
   PAUSE,
-  type Run,
+  RECOVER,
+  STOP_THREADS,
+  SUBMIT,
+  type Submit,
   TAKE,
+  TAKE_ISOLATED,
+  ThreadFlag,
 } from './job-operation.ts';
 import { checkJob, checkKey, checkMs, type JobOptions } from './job-options.ts';
-import { JobTable, type SavedJob, THREAD_ENDED } from './job-table.ts';
-import { JobWorkers } from './job-workers.ts';
+import {
+  applyOperation,
+  type CrashedAttempt,
+  hasEffect,
+  type JobResult,
+  runIn,
+  THREAD_ENDED,
+} from './job-rules.ts';
+import { JobTable } from './job-table.ts';
+import { JobWorkers, TIMER_MS_MAX } from './job-workers.ts';
+import { RunningJobs } from './running-jobs.ts';
+import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 
-/** What a change that takes jobs depends on. */
+/** The conflict key of operations that name no job. */
 const TAKING = 'taking';
-/** No key of a job is the same as the one above. */
+/** The conflict key of a job, which never equals TAKING. */
 const keyOf = (key: string): string => `job ${key}`;
-/** How many jobs of a dead thread are given to others in one change. */
-const LOST_AT_ONCE = 256;
+/** How many jobs of a dead thread are recovered in one change. */
+const RECOVERED_AT_ONCE = 256;
 const WORKERS_MAX = 10_000;
-/** What a timer can wait for. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 const STATES = ['waiting', 'running', 'failed'] as const;
 
 export interface JobInfo<T> {
@@ -55,7 +73,7 @@ export interface JobInfo<T> {
   readonly attempt: number;
   /** Comparable with Date.now(). */
   readonly dueAt: number;
-  /** Why the last attempt has failed. */
+  /** Why the last attempt failed, with its causes. A repeating job retains it until a run succeeds. */
   readonly error: string | undefined;
 }
 
@@ -70,7 +88,7 @@ export interface JobStats {
 export interface WorkOptions {
   /** How many jobs run at once; default 1. */
   readonly concurrency?: number | undefined;
-  /** Ends the work: no further job is taken. */
+  /** Stops taking jobs. Running jobs continue; one that throws this signal's reason loses no attempt. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -93,12 +111,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
+  readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
   #table = new JobTable<T>();
-  /** Those that run in this thread, by key. */
-  readonly #runs = new Map<string, Job<T>>();
-  /** Requests for a job that are under way. */
-  #taking = 0;
   /** How many keys this thread has made up; what they begin with is not used again, not even in a copy. */
   #keys = 0;
   #keyStart = '';
@@ -108,23 +123,34 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     super(binding);
     this.#binding = binding;
     this.#sessions = binding.sessions;
-    this.#workers = new JobWorkers<T>({
-      dueAt: () => this.#dueAt(),
-      until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
-      take: () => this.#take(),
-      isRunning: ({ run }) => this.#table.isRunning(run),
-      finish: ({ run }) => this.#end(run, [FINISH, ...run, Date.now()]),
-      fail: ({ run }, error) => this.#fail(run, error),
-      giveBack: ({ run }) => this.#end(run, [GIVE_BACK, ...run]),
-      ended: (job) => {
-        if (this.#runs.get(job.key) === job) this.#runs.delete(job.key);
-      },
+    this.#running = new RunningJobs<T>({
+      name: this.name,
+      thread: binding.writer,
+      // Missing only in a read-only view, where work() is refused.
+      sessions: binding.sessions!,
+      table: () => this.#table,
+      now: () => Date.now(),
+      refresh: () => this.ready(),
+      isInBody: () => binding.isInBody(),
+      change: (operation) => this.#change(operation),
+      changeSync: (operation, durability) =>
+        binding.withDurability(durability, () =>
+          this.changeSync(operation, conflictKeysOf(operation), ANY_TERM),
+        ),
     });
+    this.#workers = new JobWorkers<T>(
+      {
+        dueAt: (kind) => this.#table.dueAt(this.writer, kind === 'isolated'),
+        until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
+      },
+      this.#running,
+    );
   }
 
   /**
-   * Adds a job, and resolves to its key once it is in the log. Under the key of a job that waits it takes the
-   * place of that, and is due no later; under the key of one that runs it waits for its end.
+   * Adds a job, and resolves to its key once it is in the log. If a job with that key is waiting, its data
+   * and options are replaced: a one-off job never becomes due later, and a repeating job keeps its next run
+   * unless the schedule has changed. If a job with that key is running, the new job waits for its end.
    */
   add(data: T, options: JobOptions = {}): Promise<string> {
     if (this.#binding.isInBody()) return Promise.resolve(this.addSync(data, options));
@@ -138,7 +164,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return operation[1];
   }
 
-  /** Removes the job, whatever its state, and resolves to whether there was one. */
+  /** Removes the job in any state, and resolves to whether there was one. A running job is aborted. */
   delete(key: string): Promise<boolean> {
     checkKey(key);
     return this.change([DELETE, key], [keyOf(key)]);
@@ -169,8 +195,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /**
    * Runs `run` for one job after the other, in this thread; it may await. The job is finished when `run`
-   * returns, and tried again later if it throws. Resolves once `signal` is raised or the log is closed, and
-   * the jobs have ended. Keeps the thread alive meanwhile.
+   * returns, and tried again later if it throws. Resolves once `signal` is aborted or the log is closed, and
+   * the jobs have ended. Keeps the thread alive meanwhile. Waits out a full log or disk; rejects with
+   * ERR_DROPPED, ERR_DISK_FAILED, ERR_CORRUPT, ERR_UNSUPPORTED.
    */
   work(run: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
@@ -178,8 +205,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * BEFORE the process ends: none of the threads it has takes further jobs. Resolves once those that run have
-   * ended, or after `timeoutMs`. Closing the log then gives back the rest.
+   * Call before the process ends: none of its current threads takes further jobs. Resolves once their running
+   * jobs have ended, or after `timeoutMs`. The remaining jobs lose no attempt when their threads end.
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
@@ -188,14 +215,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** @internal For exports. */
   saved(): Iterable<SavedJob<T>> {
-    return this.#table.saved();
+    // A view that has failed, for example at an unknown operation, must not be exported.
+    this.ready();
+    return savedJobs(this.#table);
   }
 
   /** @internal For imports: part of the next checkpoint, and in no entry. False: the key has a job. */
   put(job: SavedJob<T>): boolean {
-    if (this.#table.has(job.key)) return false;
-    this.#table.put(job);
-    return true;
+    return putJob(this.#table, job);
   }
 
   /** @internal A thread keeps its jobs however long its event loop stands still: no session holds any. */
@@ -203,84 +230,72 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return [];
   }
 
-  /** @internal Of dead threads Sessions tells these, too. */
+  /** @internal The threads whose death this object has to learn of. */
   endedSessions(): Iterable<SessionId> {
-    return this.#table.workers();
+    const workers = this.#table.workers().map(incarnationOf);
+    return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
+  }
+
+  /** @internal Called for dead threads only. */
+  async endSession(session: SessionId): Promise<void> {
+    const thread = incarnationOf(session);
+    // Several dead threads of one process: a job in any of them may have crashed the process.
+    const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
+    if (dead.length > 1 && !this.#table.hasFlag(thread, ThreadFlag.CONCURRENT)) {
+      await this.#change([FLAG_THREADS, dead, ThreadFlag.CONCURRENT]);
+    }
+    while ([...this.endedSessions()].includes(session)) {
+      const keys = this.#table.keysOf(thread).slice(0, RECOVERED_AT_ONCE);
+      const crashed = await this.#change<CrashedAttempt<T>[]>([RECOVER, thread, Date.now(), keys]);
+      for (const { job, isCounted } of crashed) {
+        const retriesLeft = retriesLeftOf(job) + (isCounted ? 0 : 1);
+        publishFailure(this.name, job, retriesLeft, new Error(THREAD_ENDED));
+      }
+    }
   }
 
   /** @internal */
-  async endSession(worker: SessionId): Promise<void> {
-    for (;;) {
-      const keys = this.#table.keysOf(worker, LOST_AT_ONCE);
-      if (keys.length === 0) return;
-      const end = [END_WORKER, worker, Date.now(), keys] as const;
-      const lost = await this.change<JobEntry<T>[]>(end, keys.map(keyOf), ANY_TERM);
-      for (const job of lost) tellFailure(this.name, job, new Error(THREAD_ENDED));
-    }
+  isBusy(): boolean {
+    return this.#running.isBusy;
   }
 
-  /** @internal A job that was taken although the call has failed. */
+  /** @internal */
   giveBack(): void {
-    if (this.#taking > 0) return;
-    for (const worker of this.#table.workers()) {
-      if (!this.#sessions?.own.isOwn(worker)) continue;
-      for (const key of this.#table.keysOf(worker)) {
-        const run = this.#table.runOf(key);
-        if (!this.#runs.has(key)) void this.#end(run, [GIVE_BACK, ...run]).catch(() => {});
-      }
-    }
+    this.#running.releaseOrphans();
   }
 
-  /** @internal BEFORE the thread leaves the log. */
+  /** @internal */
   leave(): void {
-    const reason = new TangoError('ERR_CLOSED', 'the log is closed');
-    for (const job of this.#runs.values()) {
-      void this.#end(job.run, [GIVE_BACK, ...job.run]).catch(() => {});
-      job.lose(reason);
-    }
+    this.#running.leave();
   }
 
   protected override hasEffect(operation: Operation<T>): boolean {
-    const table = this.#table;
-    switch (operation[0]) {
-      case TAKE:
-        return table.next(operation[1], operation[2]) !== undefined;
-      case FINISH:
-      case FAIL:
-      case GIVE_BACK:
-        return table.isRunning([operation[1], operation[2], operation[3]]);
-      case DELETE:
-        return table.has(operation[1]);
-      default:
-        return true;
-    }
+    return hasEffect(this.#table, operation);
   }
 
-  protected apply(operation: Operation<T>): JobEntry<T> | JobEntry<T>[] | boolean | undefined {
-    const table = this.#table;
+  protected apply(operation: Operation<T>, { position }: ApplyContext): JobResult<T> {
+    const result = applyOperation(this.#table, operation);
+    if (position === ON_TRIAL) return result;
     switch (operation[0]) {
-      case ADD: {
-        const [, key, data, dueAt, priority, retries, backoffMs, everyMs] = operation;
-        table.add(key, data, { priority, retries, backoffMs, everyMs }, dueAt);
-        return undefined;
-      }
-      case TAKE: {
-        const taken = table.take(operation[1], operation[2]);
-        if (taken !== undefined) this.#sessions?.watch(this);
-        return taken;
-      }
+      case COMPLETE:
+        if (result) this.#running.finished(runIn(operation));
+        break;
       case DELETE:
-        this.#look(operation[1]);
-        return table.delete(operation[1]);
-      case END_WORKER:
-        for (const key of operation[3]) this.#look(key);
-        return table.end(operation[1], operation[2], operation[3]);
-      case PAUSE:
-        table.pause(operation[1], operation[2]);
-        return undefined;
-      default:
-        return this.#ended(operation);
+        this.#running.checkSoon([operation[1]]);
+        break;
+      case RECOVER:
+        this.#running.checkSoon(operation[3]);
+        break;
+      case STOP_THREADS:
+        this.#running.checkSoon();
+        this.#sessions?.watch(this);
+        break;
+      case TAKE:
+      case TAKE_ISOLATED:
+      case FLAG_THREADS:
+        this.#sessions?.watch(this);
     }
+    return result;
   }
 
   protected freeze(): FrozenState {
@@ -296,7 +311,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       end: () => {
         this.#table = table;
         this.#sessions?.watch(this);
-        for (const key of this.#runs.keys()) this.#look(key);
+        this.#running.checkSoon();
       },
     };
   }
@@ -305,10 +320,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return this.#table.tryOut();
   }
 
-  #operationOf(data: T, options: JobOptions): Operation<T> & { readonly 0: typeof ADD } {
-    const { key = this.#newKey(), delayMs, terms } = checkJob(options);
-    const { priority, retries, backoffMs, everyMs } = terms;
-    const job = [ADD, key, data, Date.now() + delayMs, priority, retries, backoffMs] as const;
+  #operationOf(data: T, options: JobOptions): Submit<T> {
+    const { key = this.#newKey(), terms } = checkJob(options);
+    const { priority, retries, backoffMs, everyMs, delayMs } = terms;
+    const job = [SUBMIT, key, data, Date.now(), delayMs, priority, retries, backoffMs] as const;
     return everyMs === undefined ? job : [...job, everyMs];
   }
 
@@ -328,9 +343,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     checkKeys('work', options, ['concurrency', 'signal']);
     const concurrency = checkInteger('concurrency', options.concurrency ?? 1, 1, WORKERS_MAX);
     const signal = checkSignal(options.signal);
+    if (this.#sessions === undefined) throw readOnlyError(this.name);
+    // A job that has crashed a thread needs an idle thread, and this thread is idle until its first take.
+    const recovery = this.#sessions.endDeadThreads(this);
+    if (recovery !== undefined) await recovery;
     const stop = new AbortController();
-    if (signal?.aborted) stop.abort();
-    const forget = whenAborted(signal, () => stop.abort());
+    if (signal?.aborted) stop.abort(signal.reason);
+    const forget = whenAborted(signal, () => stop.abort(signal?.reason));
     // While this listens, a wait for a job does not have to add a listener and remove it again.
     whenAborted(stop.signal, forget);
     const work = async (): Promise<void> => {
@@ -352,7 +371,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const { timeoutMs } = options;
     if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
     const [first, last] = this.#sessions?.ofProcess() ?? [0, 0];
-    await this.change([PAUSE, first, last], [TAKING], ANY_TERM);
+    await this.#change([PAUSE, first, last]);
     const late = new AbortController();
     const stay =
       timeoutMs === undefined
@@ -365,61 +384,41 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       }, late.signal);
     } catch (error) {
       if (!late.signal.aborted) throw error;
+      await this.#expectEnd(first, last);
     } finally {
       stay();
     }
   }
 
-  #dueAt(): number {
-    this.ready();
-    return this.#table.isPaused(this.writer) ? Number.POSITIVE_INFINITY : this.#table.firstDue();
+  /** The living threads in the range that still run jobs are about to be ended on purpose. */
+  async #expectEnd(first: number, last: number): Promise<void> {
+    const threads = this.#workingThreads(false)
+      .filter((thread) => thread >= first && thread <= last)
+      .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
+    if (threads.length > 0) await this.#change([FLAG_THREADS, threads, ThreadFlag.ENDING]);
   }
 
-  async #take(): Promise<Job<T> | undefined> {
-    this.#taking++;
-    try {
-      const take = [TAKE, this.#sessions?.take() ?? 0, Date.now()] as const;
-      const taken = await this.change<JobEntry<T> | undefined>(take, [TAKING], ANY_TERM);
-      if (taken === undefined) return undefined;
-      const job = new Job(taken, {
-        isInBody: () => this.#binding.isInBody(),
-        finish: (run) => this.#end(run, [FINISH, ...run, Date.now()]),
-        finishSync: (run) =>
-          this.changeSync([FINISH, ...run, Date.now()], [keyOf(run[0])], ANY_TERM),
-      });
-      this.#runs.set(job.key, job);
-      return job;
-    } finally {
-      this.#taking--;
-    }
+  /** The dead, or the living, threads to which the log assigns jobs. */
+  #workingThreads(isDead: boolean): number[] {
+    const workers = this.#table.workers().filter((one) => this.#sessions?.isDead(one) === isDead);
+    return [...new Set(workers.map(incarnationOf))];
   }
 
-  async #fail(run: Run, error: unknown): Promise<void> {
-    const job = this.#table.get(run[0]);
-    const wasRunning = await this.#end(run, [FAIL, ...run, Date.now(), textOf(error)]);
-    if (wasRunning && job !== undefined) tellFailure(this.name, job, error);
-  }
-
-  #end(run: Run, operation: Operation<T>): Promise<boolean> {
-    return this.change(operation, [keyOf(run[0])], ANY_TERM);
-  }
-
-  #ended(operation: Operation<T> & { readonly 0: EndKind }): boolean {
-    const run: Run = [operation[1], operation[2], operation[3]];
-    this.#look(run[0], ({ key }) => this.#runs.delete(key));
-    if (operation[0] === GIVE_BACK) return this.#table.giveBack(run);
-    if (operation[0] === FINISH) return this.#table.finish(run, operation[4]);
-    return this.#table.fail(run, operation[4], operation[5]);
-  }
-
-  /** Tells what has become of a job of this thread: not at once, since apply() may run on trial. */
-  #look(key: string, tell = (job: Job<T>): unknown => job.lose()): void {
-    if (!this.#runs.has(key)) return;
-    void Promise.resolve().then(() => {
-      const job = this.#runs.get(key);
-      if (job !== undefined && !this.#table.isRunning(job.run)) tell(job);
-    });
+  /** A worker's change. Jobs do not depend on the thread's session, so a lost session does not refuse it. */
+  #change<R>(operation: Operation<T>): Promise<R> {
+    // A thread that closes the log must find this object while its first take is in flight.
+    if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
+    return this.change<R>(operation, conflictKeysOf(operation), ANY_TERM);
   }
 }
 
-type EndKind = typeof FINISH | typeof FAIL | typeof GIVE_BACK;
+/** No keys means the whole object. */
+function conflictKeysOf(operation: Operation<unknown>): string[] {
+  if (operation[0] === LEAVE) return [];
+  if (operation[0] === RECOVER) return [TAKING, ...operation[3].map(keyOf)];
+  return [typeof operation[1] === 'string' ? keyOf(operation[1]) : TAKING];
+}
+
+function readOnlyError(object: string): TangoError {
+  return new TangoError('ERR_UNSUPPORTED', `this view is read-only: object=${object}`, { object });
+}

@@ -1,5 +1,6 @@
 /** More rules that mutants.test.ts breaks: room, values in the log, history, objects. */
 import type { SeenMutation } from '../../runtime/testing/simulation/mutant-copy.ts';
+import { JOB_MUTANTS } from './job-mutants.ts';
 import { MAP_MUTANTS } from './map-mutants.ts';
 
 const COMMITS = 'tango-objects/testing/commit-rules';
@@ -24,12 +25,10 @@ const FEED = 'runtime/objects/history/change-feed';
 const PAST = 'runtime/objects/history/history';
 const MAP = 'tango-objects/map-view';
 const PLACED = 'tango-objects/placed-entries';
-const JOB_TABLE = 'tango-objects/jobs/job-table';
-const JOBS = 'tango-objects/jobs/tango-jobs';
-const JOBS_TEST = 'tango-objects/testing/jobs';
 
 export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   ...MAP_MUTANTS,
+  ...JOB_MUTANTS,
   {
     what: 'a large record has effect although a checkpoint has passed its parts',
     file: LARGE,
@@ -389,43 +388,5 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
       ['trimmed === caughtUpAt', 'true'],
     ],
     seenBy: ['tango-objects/testing/checkpoint-rules', 'its trim overtake it'],
-  },
-  {
-    what: 'a thread may finish a job that it has lost',
-    file: JOB_TABLE,
-    edits: [[' && job.attempt === attempt', '']],
-    seenBy: [JOB_TABLE, 'the next attempt is not'],
-  },
-  {
-    what: 'the end of a thread takes the jobs of others, too',
-    file: JOB_TABLE,
-    edits: [['if (job?.worker === worker)', 'if (job !== undefined)']],
-    seenBy: [JOB_TABLE, 'its jobs are for others'],
-  },
-  {
-    what: 'an addition under the key of a job that runs is lost',
-    file: JOB_TABLE,
-    edits: [['if (next !== undefined)\n                this.#begin(key, next);', '']],
-    seenBy: [JOB_TABLE, 'waits for its end'],
-  },
-  {
-    what: 'jobs that were added on trial use up numbers',
-    file: JOB_TABLE,
-    edits: [['= below;\n            this.#added = added;', '= below;']],
-    seenBy: [JOB_TABLE, 'trials leave no trace'],
-  },
-  {
-    what: 'a dead thread keeps its jobs',
-    file: JOBS,
-    edits: [['return this.#table.workers();', 'return [];']],
-    seenBy: [JOBS_TEST, 'a killed thread'],
-  },
-  {
-    what: 'a transaction has effect although its job was lost',
-    file: 'tango-objects/jobs/job',
-    edits: [
-      ['if (!this.#end.finishSync(this.run))', 'if (!this.#end.finishSync(this.run) && false)'],
-    ],
-    seenBy: [JOBS_TEST, 'its transaction has no effect'],
   },
 ];

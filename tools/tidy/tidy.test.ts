@@ -88,8 +88,13 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'tango-objects/pool/tango-pool.ts',
   // Jobs are due by the clock of the thread that adds or takes them.
   'runtime/objects/changes/timekeeper.ts',
+  'tango-objects/jobs/job-shutdown.ts',
   'tango-objects/jobs/job-workers.ts',
   'tango-objects/jobs/tango-jobs.ts',
+  // Poll the log, retry its errors, and limit how long a slot stays empty.
+  'tango-objects/jobs/job-retries.ts',
+  'tango-objects/jobs/running-jobs.ts',
+  'tango-objects/jobs/thread-slots.ts',
   // Nodes have the time of who creates and sets them.
   'tango-objects/namespace/node-changes.ts',
   // Keeps them real in tests that replace them.

@@ -108,7 +108,7 @@ export class Sessions {
     return Promise.all(dead.map((session) => this.#end(holder, session)));
   }
 
-  /** The log has ended without a close() in this thread. Holders abort their work; nothing can be appended. */
+  /** The log has ended without a close() in this thread. Holders abort their work. */
   logEnded(): void {
     for (const holder of this.#holders) holder.leave?.();
   }

@@ -1,0 +1,76 @@
+/**
+ * Replays the operations that only format 1 wrote. Stored logs depend on every detail here, including the
+ * faults that the operations of format 2 correct. This file shares no rule with job-rules.ts, and must not
+ * change its behaviour.
+ */
+import { keep } from '../kept-value.ts';
+import type { JobEntry, Next } from './job-entry.ts';
+import { ADD, END_WORKER, type FAIL, FINISH, GIVE_BACK, type Operation } from './job-operation.ts';
+import type { JobTable } from './job-table.ts';
+
+const BACKOFF_MS_MAX = 3_600_000;
+const DOUBLINGS_MAX = 40;
+const THREAD_ENDED = 'the thread that ran it has ended';
+
+type Code = typeof ADD | typeof FINISH | typeof FAIL | typeof GIVE_BACK | typeof END_WORKER;
+
+export function applyFormat1<T>(
+  table: JobTable<T>,
+  operation: Extract<Operation<T>, { readonly 0: Code }>,
+): void {
+  if (operation[0] === ADD) {
+    const [, key, data, dueAt, priority, retries, backoffMs, everyMs] = operation;
+    const terms = { priority, retries, backoffMs, everyMs, delayMs: undefined };
+    return add(table, key, { data: keep(data), terms, dueAt });
+  }
+  if (operation[0] === END_WORKER) {
+    const [, worker, now, keys] = operation;
+    const lost = keys.flatMap((key) => table.get(key) ?? []).filter((job) => job.worker === worker);
+    for (const job of lost) retry(table, job, now, THREAD_ENDED);
+    return;
+  }
+  const [, key, number, attempt] = operation;
+  const job = table.get(key);
+  if (job?.worker === undefined || job.number !== number || job.attempt !== attempt) return;
+  if (operation[0] === GIVE_BACK) wait(table, { ...job, attempt: attempt - 1 });
+  else if (operation[0] === FINISH) end(table, job, operation[4]);
+  else retry(table, job, operation[4], operation[5]);
+}
+
+function add<T>(table: JobTable<T>, key: string, next: Next<T>): void {
+  const job = table.get(key);
+  if (job?.worker !== undefined) table.set({ ...job, next: merged(job.next, next) });
+  else if (job === undefined || job.failure !== undefined) table.set(table.create(key, next));
+  else table.set({ ...job, ...merged(job, next), plannedAt: Math.min(job.plannedAt, next.dueAt) });
+}
+
+function end<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
+  const { key, data, terms, plannedAt, next } = job;
+  const { everyMs } = terms;
+  table.delete(key);
+  if (everyMs !== undefined) {
+    const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
+    const again = { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
+    table.set(table.create(key, next === undefined ? again : merged(again, next)));
+  } else if (next !== undefined) table.set(table.create(key, next));
+}
+
+function retry<T>(table: JobTable<T>, job: JobEntry<T>, now: number, error: string): void {
+  const { retries, backoffMs, everyMs } = job.terms;
+  if (job.attempt <= retries) {
+    const doubled = backoffMs * 2 ** Math.min(job.attempt - 1, DOUBLINGS_MAX);
+    return wait(table, { ...job, error, dueAt: now + Math.min(doubled, BACKOFF_MS_MAX) });
+  }
+  if (job.next !== undefined || everyMs !== undefined) return end(table, job, now);
+  table.setFailed({ ...job, error });
+  table.limitFailed();
+}
+
+function wait<T>(table: JobTable<T>, job: JobEntry<T>): void {
+  const added = job.next && merged(job, job.next);
+  table.set({ ...job, ...added, worker: undefined, next: undefined });
+}
+
+function merged<T>(before: Next<T> | undefined, { data, terms, dueAt }: Next<T>): Next<T> {
+  return { data, terms, dueAt: Math.min(before?.dueAt ?? dueAt, dueAt) };
+}

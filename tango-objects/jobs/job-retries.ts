@@ -1,0 +1,51 @@
+/** Which errors of the log a worker waits out, and which errors end its work. */
+import { TangoError } from '../../actors/tango-error.ts';
+import { whenAborted } from '../../runtime/log/abort.ts';
+import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
+
+const RETRY_MS = 500;
+/** The same change would fail again. */
+const PERMANENT: ReadonlySet<string> = new Set([
+  'ERR_CLOSED',
+  'ERR_CORRUPT',
+  'ERR_DISK_FAILED',
+  'ERR_DROPPED',
+  'ERR_ENTRY_TOO_LARGE',
+  'ERR_INVALID_ARGUMENT',
+  'ERR_UNSUPPORTED',
+]);
+
+export function codeOf(error: unknown): string | undefined {
+  return error instanceof TangoError ? error.code : undefined;
+}
+
+/** False for an error that may pass, such as a full log or an unreachable cluster. */
+export function isPermanent(error: unknown): boolean {
+  return !(error instanceof TangoError) || PERMANENT.has(error.code);
+}
+
+/** Retries the change until it is in the log, because the job stays with this thread until then. */
+export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
+  for (;;) {
+    try {
+      return await change();
+    } catch (error) {
+      if (isPermanent(error)) throw error;
+      await pauseBeforeRetry();
+    }
+  }
+}
+
+/** Resolves early if the signal is aborted. Keeps the thread alive. */
+export function pauseBeforeRetry(signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const forget = whenAborted(signal, () => {
+      clearTimeout(timer);
+      resolve();
+    });
+    const timer = setTimeout(() => {
+      forget();
+      resolve();
+    }, RETRY_MS);
+  });
+}

@@ -1,0 +1,92 @@
+/** When a job is due: after `add`, after a failed attempt, and after a run of a repeating job. All pure. */
+import { keep } from '../kept-value.ts';
+import type { JobEntry, Next } from './job-entry.ts';
+import type { JobTerms, Submit } from './job-operation.ts';
+
+/** The backoff stops doubling here. A longer `backoffMs` is used as it is. */
+const BACKOFF_MS_MAX = 3_600_000;
+/** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
+const DOUBLINGS_MAX = 40;
+
+/** What the operation adds. `current`: the waiting or running job with the same key. */
+export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefined): Next<T> {
+  const [, , data, now, given, priority, retries, backoffMs, everyMs] = operation;
+  const dueAt = now + (given ?? everyMs ?? 0);
+  let delayMs: number | undefined;
+  if (everyMs !== undefined) {
+    // Omitting the delay does not change the schedule.
+    const before = (current?.next ?? current)?.terms;
+    delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
+  } else if (!given) delayMs = 0;
+  return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs, delayMs } };
+}
+
+/** The job with `added` as its successor. A job has one successor, so an earlier successor is replaced. */
+export function withSuccessor<T>(job: JobEntry<T>, added: Next<T>): JobEntry<T> {
+  const before = job.next;
+  let { dueAt } = added;
+  if (before !== undefined) {
+    if (added.terms.everyMs === undefined) dueAt = Math.min(before.dueAt, dueAt);
+    else if (isSameSchedule(before.terms, added.terms)) dueAt = before.dueAt;
+  }
+  return { ...job, next: { ...added, dueAt } };
+}
+
+/**
+ * For a job that waits for another attempt. A successor that is already due replaces the job, and so does a
+ * new version of a repeating job. Any other successor keeps its time and waits for the job to end.
+ */
+export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
+  const { next } = job;
+  if (next === undefined) return job;
+  const bothRepeat = job.terms.everyMs !== undefined && next.terms.everyMs !== undefined;
+  if (!bothRepeat && next.dueAt > now) return job;
+  return replaced({ ...job, next: undefined }, next, now, true);
+}
+
+/** A waiting job after `added` has replaced its data and options. `hasBegun`: its run is unfinished. */
+export function replaced<T>(
+  job: JobEntry<T>,
+  added: Next<T>,
+  now: number,
+  hasBegun: boolean,
+): JobEntry<T> {
+  const { data, terms, dueAt } = added;
+  const { everyMs, delayMs = 0 } = terms;
+  const at = (due: number, plannedAt = due): JobEntry<T> => {
+    return { ...job, data, terms, dueAt: due, plannedAt };
+  };
+  if (everyMs === undefined) return at(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
+  if (isSameSchedule(job.terms, terms)) {
+    // Only a clock that was ahead can have planned a run this far in the future.
+    const isTooLate = !hasBegun && job.dueAt > now + Math.max(everyMs, delayMs);
+    return isTooLate ? at(now + everyMs) : at(job.dueAt, job.plannedAt);
+  }
+  // A delay that is computed at each start, such as "until 03:00", must not skip a run that was missed.
+  const isMissed = job.dueAt <= now && (job.terms.everyMs ?? everyMs) === everyMs;
+  // The pending run stays, and the new schedule determines the run after it.
+  if ((hasBegun || isMissed) && job.dueAt < dueAt) return at(job.dueAt, dueAt - everyMs);
+  return at(dueAt);
+}
+
+/** What follows a job that has ended for good: its successor, its next repetition, or nothing. */
+export function following<T>(job: JobEntry<T>, now: number): Next<T> | undefined {
+  const { next, plannedAt } = job;
+  const { everyMs } = job.terms;
+  if (everyMs === undefined) return next;
+  if (next !== undefined && !isSameSchedule(job.terms, next.terms)) return next;
+  const { data, terms } = next ?? job;
+  const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
+  return { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
+}
+
+/** The pause after the job's current attempt, in milliseconds. */
+export function backoffOf({ attempt, terms: { backoffMs } }: JobEntry<unknown>): number {
+  const doubled = backoffMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX);
+  return Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX));
+}
+
+/** A job from format 1 has no stored delay, so only its interval is compared. */
+function isSameSchedule(before: JobTerms, added: JobTerms): boolean {
+  return before.everyMs === added.everyMs && (before.delayMs ?? added.delayMs) === added.delayMs;
+}

@@ -1,0 +1,87 @@
+/**
+ * Orderly stops of other threads. The stopping thread writes to every jobs object itself, without opening it,
+ * because the threads that run the jobs may be blocked in a computation. Nothing here throws or rejects: if
+ * a write fails, the jobs are recovered like those of a crashed thread.
+ */
+import { nextTurn } from '../../runtime/log/abort.ts';
+import { updateOf } from '../../runtime/objects/records/record-writer.ts';
+import { ANY_TERM } from '../../runtime/objects/sessions/own-session.ts';
+import type { Views } from '../../runtime/objects/views.ts';
+import { hasBeaten } from '../../shared-memory/view-table.ts';
+import { FLAG_THREADS, type Operation, STOP_THREADS, ThreadFlag } from './job-operation.ts';
+import { TangoJobs } from './tango-jobs.ts';
+
+/**
+ * Call BEFORE this thread closes the log. If it owns the log, the jobs of all other threads are released.
+ * Returns the threads that the close will end, including this one.
+ */
+export function stopAtClose(views: Views): number[] {
+  const { client } = views;
+  const threads = ownedThreads(views);
+  const others = threads.filter((thread) => thread !== client.incarnation);
+  // A log in memory ends with its owner, and so do its jobs.
+  if (client.memory.sizes.isKept || client.gateway !== undefined) void stopThreads(views, others);
+  return threads;
+}
+
+/** Call BEFORE a migration: once the log has moved, the threads of this process can record nothing in it. */
+export function prepareMigration(views: Views): void {
+  if (views.client.gateway !== undefined) return;
+  const threads = ownedThreads(views);
+  if (threads.length > 0) void writeToAll(views, [FLAG_THREADS, threads, ThreadFlag.ENDING]);
+}
+
+/**
+ * Call BEFORE the threads of a pool are terminated. Resolves to whether one of them may be running a job,
+ * and so needs time to abort it.
+ */
+export async function stopPool(views: Views, threadsOf: () => readonly number[]): Promise<boolean> {
+  if (jobsObjects(views).length === 0) return false;
+  // Two turns include a poll phase, in which the pool learns of a thread that has just attached.
+  await nextTurn();
+  await nextTurn();
+  const { threads: table, views: sessions } = views.client.memory;
+  const threads = threadsOf().filter((thread) => table.lives(thread));
+  await stopThreads(views, threads);
+  for (let index = 0; index < table.count; index++) {
+    if (threads.includes(table.tenant(index)) && hasBeaten(sessions.beats(index))) return true;
+  }
+  return false;
+}
+
+/** Releases the jobs of the threads, which take no more jobs. The writes are sent before this returns. */
+export async function stopThreads(views: Views, threads: readonly number[]): Promise<void> {
+  if (threads.length > 0) await writeToAll(views, [STOP_THREADS, threads, Date.now()]);
+}
+
+/** If this thread owns the log: all attached threads that are alive. Otherwise none. */
+function ownedThreads({ client, link }: Views): number[] {
+  const { threads, sizes } = client.memory;
+  if (link.thread !== sizes.actorThreads) return [];
+  const tenants = Array.from({ length: threads.count }, (_, index) => threads.tenant(index));
+  return tenants.slice(sizes.actorThreads).filter((thread) => thread > 0);
+}
+
+function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknown> {
+  const write = (object: number): Promise<unknown> =>
+    new Promise((done, failed) => {
+      // Without keys, so that it conflicts with every transaction that finishes a job.
+      const update = updateOf(object, [], operation, () => 1);
+      views.outbox.submit(update, false, { done, failed }, ANY_TERM);
+      views.link.kick();
+    });
+  return Promise.allSettled(jobsObjects(views).map(write));
+}
+
+/** The ids of all jobs objects; none if this thread cannot write now. */
+function jobsObjects(views: Views): number[] {
+  if (!views.gate.isOpen || views.client.isMoving) return [];
+  try {
+    if (views.transactions.isInBody || views.playback.isApplying) return [];
+    views.play();
+  } catch {
+    // The objects that this thread already knows are still stopped.
+  }
+  const entries = [...views.directory.entries.values()];
+  return entries.filter(({ type }) => type === TangoJobs.typeName).map(({ id }) => id);
+}

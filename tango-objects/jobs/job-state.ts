@@ -1,0 +1,108 @@
+/**
+ * The elements of a JobTable's checkpoint. Parts marked `?` belong to format 2 and are written only when they
+ * are set, so a state that format 1 can express is encoded exactly as format 1 encodes it.
+ *
+ *   counters   [added, failures, first paused thread, last paused thread, …]
+ *   flags?     { flags: [thread, its flags, …] }
+ *   job        [key, number, attempt, worker, error, failure, own, next, isolated?]
+ *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
+ *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
+ */
+import { contentOf, keep } from '../kept-value.ts';
+import { type JobEntry, type Next, newJob } from './job-entry.ts';
+import { checkFlags, unknownData } from './job-operation.ts';
+
+export interface Counters {
+  readonly added: number;
+  readonly failures: number;
+  readonly paused: ReadonlyMap<number, number>;
+}
+
+export type DecodedState<T> =
+  | Counters
+  | { readonly flags: ReadonlyMap<number, number> }
+  | { readonly job: JobEntry<T> };
+
+const JOB_LENGTH_MAX = 9;
+/** How many elements `own` and `next` have in common at their start. */
+const COMMON_LENGTH = 6;
+
+export function* encodeStates<T>(
+  { added, failures, paused }: Counters,
+  flags: ReadonlyMap<number, number>,
+  jobs: Iterable<JobEntry<T>>,
+): Iterable<unknown> {
+  yield [added, failures, ...[...paused].flat()];
+  if (flags.size > 0) yield { flags: [...flags].flat() };
+  for (const job of jobs) {
+    const { key, number, attempt, worker, next, error, failure } = job;
+    const own = encodeNext(job, job.plannedAt);
+    const state = [key, number, attempt, worker, error, failure, own, next && encodeNext(next)];
+    yield job.isIsolated ? [...state, true] : state;
+  }
+}
+
+/** Throws ERR_UNSUPPORTED for an element that this version does not know. */
+export function decodeState<T>(state: unknown): DecodedState<T> {
+  if (!Array.isArray(state)) return { flags: decodeFlags(state) };
+  if (typeof state[0] === 'string') return { job: decodeJob<T>(state) };
+  const [added, failures, ...paused] = state;
+  if (typeof added !== 'number') throw unknownData('state', `element=[${typeof added}]`);
+  if (typeof failures !== 'number') throw unknownData('state', `counter=${typeof failures}`);
+  return { added, failures, paused: decodePairs(paused) };
+}
+
+function encodeNext<T>({ data, terms, dueAt }: Next<T>, plannedAt?: number): unknown[] {
+  const { priority, retries, backoffMs, everyMs, delayMs } = terms;
+  const list: unknown[] = [contentOf(data), dueAt, priority, retries, backoffMs, everyMs];
+  if (plannedAt !== undefined) list.push(plannedAt);
+  if (delayMs !== undefined) list.push(delayMs);
+  return list;
+}
+
+function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
+  checkList('job', state, JOB_LENGTH_MAX);
+  const [key, number, attempt, worker, error, failure, own, next, isolated] = state as never[];
+  if (isolated !== undefined && isolated !== true) {
+    throw unknownData('state', `isolated=${typeof isolated}`);
+  }
+  return {
+    ...newJob(key, number, decodeNext<T>(own, COMMON_LENGTH + 1)),
+    plannedAt: own[COMMON_LENGTH],
+    attempt,
+    worker,
+    error,
+    failure,
+    next: next === undefined ? undefined : decodeNext<T>(next, COMMON_LENGTH),
+    isIsolated: isolated === true,
+  };
+}
+
+/** `delayIndex`: where the list has its optional last element. */
+function decodeNext<T>(list: readonly unknown[], delayIndex: number): Next<T> {
+  checkList('options', list, delayIndex + 1);
+  const [data, dueAt, priority, retries, backoffMs, everyMs] = list as [T, ...number[]];
+  const delayMs = list[delayIndex] as number | undefined;
+  return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs, delayMs } };
+}
+
+function decodeFlags(state: unknown): Map<number, number> {
+  const fields = typeof state === 'object' && state !== null ? Object.keys(state).join() : '';
+  if (fields !== 'flags') throw unknownData('state', `element=${fields || typeof state}`);
+  const flags = decodePairs((state as { flags: unknown }).flags);
+  for (const bits of flags.values()) checkFlags('state', bits);
+  return flags;
+}
+
+function decodePairs(list: unknown): Map<number, number> {
+  const isList = Array.isArray(list) && list.every((one) => typeof one === 'number');
+  if (!isList || list.length % 2 !== 0) throw unknownData('state', 'threads=unpaired');
+  const pairs = new Map<number, number>();
+  for (let i = 0; i < list.length; i += 2) pairs.set(list[i], list[i + 1]);
+  return pairs;
+}
+
+function checkList(name: string, list: unknown, lengthMax: number): void {
+  if (!Array.isArray(list)) throw unknownData('state', `${name}=${typeof list}`);
+  if (list.length > lengthMax) throw unknownData('state', `list=${name}, length=${list.length}`);
+}

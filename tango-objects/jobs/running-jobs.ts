@@ -1,0 +1,328 @@
+/** Takes, runs and aborts this thread's attempts for one jobs object, and records their results. */
+import { TangoError } from '../../actors/tango-error.ts';
+import type { Sessions } from '../../runtime/objects/sessions/sessions.ts';
+import {
+  clearInterval,
+  performance,
+  setInterval,
+  type Timer,
+} from '../../shared-memory/real-time.ts';
+import { contentOf } from '../kept-value.ts';
+import { Job, lostError } from './job.ts';
+import type { JobEntry } from './job-entry.ts';
+import { errorText, isCausedBy, publishFailure, retriesLeftOf } from './job-failure.ts';
+import {
+  COMPLETE,
+  FLAG_THREADS,
+  LATE_ERROR,
+  LEAVE,
+  type Operation,
+  REJECT,
+  RELEASE,
+  type Run,
+  TAKE,
+  TAKE_ISOLATED,
+  ThreadFlag,
+} from './job-operation.ts';
+import { codeOf, untilRecorded } from './job-retries.ts';
+import { runOf } from './job-rules.ts';
+import type { JobTable } from './job-table.ts';
+import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
+
+/** How often the log is read while jobs run. A subscription would slow down every writer. */
+const POLL_MS = 20;
+/** How often a function reads `job.signal` to test it and subscribe to it. More reads are polling. */
+const SUBSCRIPTION_READS = 2;
+const LATE_PREFIX = 'after the job had finished: ';
+
+/** What the attempts need from their TangoJobs. */
+export interface JobsContext<T> {
+  readonly name: string;
+  /** The incarnation of this thread. */
+  readonly thread: number;
+  readonly sessions: Sessions;
+  table(): JobTable<T>;
+  now(): number;
+  /** Brings the view up to date. Throws if it cannot be read. */
+  refresh(): void;
+  isInBody(): boolean;
+  change<R>(operation: Operation<T>): Promise<R>;
+  changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
+}
+
+export type RunJob<T> = (job: Job<T>) => unknown;
+
+export interface Attempt<T> {
+  readonly entry: JobEntry<T>;
+  readonly run: Run;
+  readonly slot: Slot;
+  readonly controller: AbortController;
+  /** 'lost': the signal is aborted, and the result of the function is ignored. */
+  state: 'running' | 'finished' | 'lost';
+}
+
+export class RunningJobs<T> implements SlotOwner {
+  readonly #context: JobsContext<T>;
+  /** The attempts that hold a slot. */
+  readonly #attempts = new Set<Attempt<T>>();
+  /** The attempts in the state 'running', by key. */
+  readonly #running = new Map<string, Attempt<T>>();
+  /** How many takes are in flight. */
+  #taking = 0;
+  #timer: Timer | undefined;
+  #isPolling = false;
+  /** When the log was last checked. */
+  #checkedMs = 0;
+  #flagging: Promise<void> | undefined;
+
+  constructor(context: JobsContext<T>) {
+    this.#context = context;
+  }
+
+  get isBusy(): boolean {
+    return this.#taking > 0 || this.#attempts.size > 0;
+  }
+
+  /** Throws ERR_CLOSED if this thread may run no more jobs, and the errors of a read. */
+  checkOpen(): void {
+    const context = this.#context;
+    if (context.sessions.isLogClosed) throw closedError();
+    context.refresh();
+    if (context.table().hasFlag(context.thread, ThreadFlag.STOPPED)) {
+      throw new TangoError('ERR_CLOSED', 'the log is closed, or the pool of this thread');
+    }
+  }
+
+  /** Resolves once the take is as durable as the object requires; to undefined if no job was left. */
+  async take(kind: TakeKind): Promise<Attempt<T> | undefined> {
+    const { sessions, change, now } = this.#context;
+    const slot = new Slot(this, kind);
+    let entry: JobEntry<T> | undefined;
+    this.#taking++;
+    try {
+      entry = await change([kind === 'isolated' ? TAKE_ISOLATED : TAKE, sessions.take(), now()]);
+    } finally {
+      this.#taking--;
+      if (entry === undefined) slot.release();
+    }
+    if (entry === undefined) return undefined;
+    slot.isExclusive = entry.isIsolated && retriesLeftOf(entry) === 0;
+    const controller = new AbortController();
+    const attempt: Attempt<T> = { entry, run: runOf(entry), slot, controller, state: 'running' };
+    // The key may have been deleted, added and taken again since the last check.
+    const previous = this.#running.get(entry.key);
+    this.#attempts.add(attempt);
+    this.#running.set(entry.key, attempt);
+    if (previous !== undefined) this.#lose(previous, lostError(entry.key));
+    // Also keeps the thread alive while a job waits for nothing but its signal.
+    this.#timer ??= setInterval(() => void this.#poll(), POLL_MS);
+    return attempt;
+  }
+
+  /** Calls `run`, unless the job is already lost, and records the result. `stop`: the signal of `work`. */
+  async run(attempt: Attempt<T>, run: RunJob<T>, stop: AbortSignal): Promise<void> {
+    try {
+      const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
+      if (flagging !== undefined) await flagging;
+      // No await may separate this check from the call.
+      if (!this.#check(attempt)) return;
+      if (stop.aborted) return await this.#record(attempt, RELEASE);
+      try {
+        await run(this.#jobOf(attempt));
+      } catch (error) {
+        if (isCausedBy(stop, error)) return await this.#record(attempt, RELEASE);
+        return await this.#recordError(attempt, error);
+      }
+      await this.#record(attempt, COMPLETE);
+    } finally {
+      this.#remove(attempt);
+    }
+  }
+
+  /** Call from apply() when the log says that the attempt has finished, but not on trial. */
+  finished(run: Run): void {
+    const attempt = this.#running.get(run[0]);
+    if (attempt?.run.every((part, i) => part === run[i]) !== true) return;
+    attempt.state = 'finished';
+    this.#running.delete(run[0]);
+  }
+
+  /** Call from apply() when these jobs, by default all, may have been taken away from this thread. */
+  checkSoon(keys: Iterable<string> = this.#running.keys()): void {
+    for (const key of keys) {
+      const attempt = this.#running.get(key);
+      // Not at once: apply() may run on trial, and abort listeners may use the log.
+      if (attempt !== undefined) void Promise.resolve().then(() => this.#check(attempt));
+    }
+  }
+
+  /** Releases the jobs that the log assigns to this thread but that nothing here runs. */
+  releaseOrphans(): void {
+    if (this.#taking > 0 || this.#context.sessions.isCutOff) return;
+    const { table, thread, change, now } = this.#context;
+    for (const key of table().keysOf(thread)) {
+      const job = table().get(key);
+      if (job?.worker === undefined || this.#running.has(key)) continue;
+      // A failure is retried at the next call.
+      change([RELEASE, ...runOf(job), now()]).catch(() => {});
+    }
+  }
+
+  /** Call BEFORE this thread closes the log. A failure leaves the jobs to the recovery of dead threads. */
+  leave(): void {
+    const { table, thread, change, now } = this.#context;
+    const isKnown =
+      table().keysOf(thread).length > 0 || [...table().flaggedThreads()].includes(thread);
+    if (this.isBusy || isKnown) {
+      // One by one, so that feeds name the jobs. LEAVE follows the takes that are in flight.
+      for (const { run } of this.#running.values())
+        change([RELEASE, ...run, now()]).catch(() => {});
+      change([LEAVE, thread, now()]).catch(() => {});
+    }
+    this.abortAll(closedError());
+  }
+
+  abortAll(reason: unknown): void {
+    for (const attempt of [...this.#attempts]) this.#lose(attempt, reason);
+    this.#stopPolling();
+  }
+
+  flagConcurrent(): Promise<void> | undefined {
+    const { table, thread, change } = this.#context;
+    if (this.#flagging !== undefined || table().hasFlag(thread, ThreadFlag.CONCURRENT)) {
+      return this.#flagging;
+    }
+    // After a failure the job starts anyway, and the next job tries again.
+    const done = (): void => {
+      this.#flagging = undefined;
+    };
+    this.#flagging = change([FLAG_THREADS, [thread], ThreadFlag.CONCURRENT]).then(done, done);
+    return this.#flagging;
+  }
+
+  flagCrashed(): void {
+    const { thread, changeSync } = this.#context;
+    try {
+      // A full disk must not keep the thread from exiting.
+      changeSync([FLAG_THREADS, [thread], ThreadFlag.CRASHED], 'later');
+    } catch {
+      // The log is closed or full. The thread's death is still noticed.
+    }
+  }
+
+  #jobOf(attempt: Attempt<T>): Job<T> {
+    const { isInBody, change, changeSync, now } = this.#context;
+    // Node creates the signal when it is first read, which costs as much as the rest of a short job.
+    const { controller } = attempt;
+    const completion = (): Operation<T> => {
+      // This thread may have taken the released job again, under the same attempt number.
+      if (attempt.state === 'lost') throw controller.signal.reason;
+      return [COMPLETE, ...attempt.run, now()];
+    };
+    let reads = 0;
+    return new Job(attempt.entry, {
+      signal: () => {
+        // Only for a computation that polls: an abort between a test of `aborted` and the subscription that
+        // follows it would be missed. In a transaction the view has uncommitted changes.
+        const isPolled =
+          ++reads > SUBSCRIPTION_READS && performance.now() - this.#checkedMs > 2 * POLL_MS;
+        if (isPolled && !isInBody()) this.#check(attempt);
+        return controller.signal;
+      },
+      isInBody,
+      finish: () => change(completion()),
+      finishSync: () => changeSync(completion()),
+    });
+  }
+
+  /** Aborts the attempt if this thread has lost it. Returns whether it is still running. */
+  #check(attempt: Attempt<T>): boolean {
+    if (attempt.state === 'running' && this.#checkThread()) {
+      const isLost = this.#context.table().runningJob(attempt.run) === undefined;
+      if (isLost && attempt.state === 'running') this.#lose(attempt, lostError(attempt.entry.key));
+    }
+    return attempt.state === 'running';
+  }
+
+  /** Reads the log, and aborts all attempts if this thread has lost them all. Returns false in that case. */
+  #checkThread(): boolean {
+    this.#checkedMs = performance.now();
+    try {
+      this.checkOpen();
+      if (!this.#context.sessions.isCutOff) return true;
+      const text = 'the process is cut off from the cluster, and other processes may take its jobs';
+      this.abortAll(new TangoError('ERR_SESSION_EXPIRED', text));
+    } catch (error) {
+      // The log is only slow: the next poll reads it again.
+      if (codeOf(error) === 'ERR_TIMEOUT') return true;
+      this.abortAll(error);
+    }
+    return false;
+  }
+
+  /** Playing the log makes apply() call checkSoon(). */
+  async #poll(): Promise<void> {
+    if (this.#running.size === 0) return this.#stopPolling();
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    // A backlog is played without blocking. The read that follows reports any error.
+    await this.#context.sessions.follow().catch(() => {});
+    this.#isPolling = false;
+    this.#checkThread();
+  }
+
+  #stopPolling(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #lose(attempt: Attempt<T>, reason: unknown): void {
+    this.#remove(attempt);
+    if (attempt.state !== 'running') return;
+    attempt.state = 'lost';
+    attempt.controller.abort(reason);
+  }
+
+  #remove(attempt: Attempt<T>): void {
+    const { key } = attempt.entry;
+    attempt.slot.release();
+    this.#attempts.delete(attempt);
+    if (this.#running.get(key) === attempt) this.#running.delete(key);
+  }
+
+  async #record(attempt: Attempt<T>, code: typeof COMPLETE | typeof RELEASE): Promise<void> {
+    const { change, now } = this.#context;
+    if (attempt.state !== 'running') return;
+    await untilRecorded(() => change([code, ...attempt.run, now()]));
+  }
+
+  async #recordError(attempt: Attempt<T>, error: unknown): Promise<void> {
+    const { name, change, now } = this.#context;
+    const { entry, run } = attempt;
+    const text = errorText(error);
+    if (attempt.state === 'running') {
+      const wasRunning = await untilRecorded(() => change([REJECT, ...run, now(), text]));
+      if (wasRunning) return publishFailure(name, entry, retriesLeftOf(entry), error);
+    }
+    if (attempt.state !== 'finished') return;
+    const record = (data: T): Promise<unknown> => {
+      const { key, attempt: number, dueAt } = entry;
+      return untilRecorded(() =>
+        change([LATE_ERROR, key, data, number, dueAt, LATE_PREFIX + text]),
+      );
+    };
+    try {
+      await record(contentOf(entry.data));
+    } catch (cause) {
+      if (codeOf(cause) !== 'ERR_ENTRY_TOO_LARGE') throw cause;
+      await record(undefined as T);
+    } finally {
+      // Also if the log is closed: the job will not run again, so this is the only trace of the error.
+      publishFailure(name, entry, 0, error);
+    }
+  }
+}
+
+function closedError(): TangoError {
+  return new TangoError('ERR_CLOSED', 'the log is closed');
+}

@@ -1,0 +1,45 @@
+/** Jobs as they are exported and imported: independent of the threads and job numbers of one log. */
+import { keep, shown } from '../kept-value.ts';
+import type { JobTerms } from './job-operation.ts';
+import type { JobTable } from './job-table.ts';
+
+export interface SavedSuccessor<T> {
+  readonly data: T;
+  readonly terms: JobTerms;
+  readonly dueAt: number;
+}
+
+export interface SavedJob<T> extends SavedSuccessor<T> {
+  readonly key: string;
+  readonly plannedAt: number;
+  readonly attempt: number;
+  readonly error: string | undefined;
+  readonly isFailed: boolean;
+  readonly isIsolated: boolean;
+  readonly next: SavedSuccessor<T> | undefined;
+}
+
+/** Waiting jobs first, in their order. A running job is saved as a waiting job whose attempt has counted. */
+export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
+  for (const state of ['waiting', 'running', 'failed'] as const) {
+    for (const job of table.list(state)) {
+      const { key, terms, dueAt, plannedAt, attempt, error, isIsolated } = job;
+      const data = shown(job.data);
+      const next = job.next && { ...job.next, data: shown(job.next.data) };
+      const isFailed = state === 'failed';
+      yield { key, data, terms, dueAt, plannedAt, attempt, error, isFailed, isIsolated, next };
+    }
+  }
+}
+
+/** Returns false, and changes nothing, if the key already has a job. */
+export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
+  const { key, data, terms, dueAt, plannedAt, attempt, error, isIsolated } = saved;
+  if (table.has(key)) return false;
+  const next = saved.next && { ...saved.next, data: keep(saved.next.data) };
+  const created = table.create(key, { data: keep(data), terms, dueAt });
+  const job = { ...created, plannedAt, attempt, error, isIsolated, next };
+  if (saved.isFailed) table.setFailed(job);
+  else table.set(job);
+  return true;
+}
