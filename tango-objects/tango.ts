@@ -10,15 +10,17 @@ import type { Change, ChangesOptions } from '../runtime/objects/history/change-f
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
-import { Tango as TangoOfLog } from '../runtime/tango.ts';
+import { type MigrateOptions, Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { apart } from '../shared-memory/real-time.ts';
+import { prepareMigration, stopAtClose, stopPool, stopThreads } from './jobs/job-shutdown.ts';
 import { TangoJobs } from './jobs/tango-jobs.ts';
 import { LockTable } from './lock-table.ts';
 import type { LogMapOptions, MapOptions } from './map-options.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
+import type { StopJobs } from './pool/pool-threads.ts';
 import { TangoPool } from './pool/tango-pool.ts';
 import type { TaskModule } from './pool/task-types.ts';
 import { TangoCounter } from './tango-counter.ts';
@@ -49,8 +51,10 @@ export class Tango extends TangoOfLog {
     takeTurns(Tango, 'objects');
   }
 
-  readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close'>>();
+  readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close' | 'stopJobs'>>();
   #closing: Promise<void> | undefined;
+  /** The threads that were attached when this thread closed the log as its owner. */
+  #endedThreads: readonly number[] = [];
 
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts) {
@@ -91,7 +95,8 @@ export class Tango extends TangoOfLog {
       throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}`);
     }
     const onClosed = (): void => void this.#pools.delete(pool);
-    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed));
+    const stopJobs: StopJobs = (threads) => stopPool(this.world, threads);
+    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed, stopJobs));
     this.#pools.add(pool);
     return pool;
   }
@@ -113,12 +118,28 @@ export class Tango extends TangoOfLog {
    * for every thread. May be called more than once. Does not block.
    */
   override close(): Promise<void> {
-    if (this.#closing === undefined && this.#pools.size === 0) return super.close();
+    if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= apart(async () => {
+      // At once, so that a task that works on jobs returns instead of using up its five seconds.
+      for (const pool of this.#pools) void pool.stopJobs();
       await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
-      await super.close();
+      await this.#closeLog();
     });
     return this.#closing;
+  }
+
+  #closeLog(): Promise<void> {
+    if (this.world.gate.isOpen) this.#endedThreads = stopAtClose(this.world);
+    return super.close();
+  }
+
+  override async migrate(to: MigrateOptions): Promise<this> {
+    checkKeys('migrate', to, ['etcd']);
+    prepareMigration(this.world);
+    const next = await super.migrate(to);
+    // Also covers the threads and objects that were added during the migration.
+    await stopThreads(next.world, this.#endedThreads);
+    return next;
   }
 
   /** One value. */
