@@ -11,7 +11,7 @@ const LATEST_MS = 20_000;
  *
  * - `waits` waits for its signal, and `polls` reads it in a loop that never awaits.
  * - `blocks` ignores its signal and never yields.
- * - `throws` ends its thread with an uncaught error.
+ * - `throws` has an uncaught error, and its thread stays alive in an exit listener.
  * - `exits` ends its thread at once, and `outlasts` finishes after a short wait.
  */
 export type Behaviour = 'waits' | 'polls' | 'blocks' | 'throws' | 'exits' | 'outlasts';
@@ -57,7 +57,13 @@ async function behave(job: Job<Behaviour>, report: (message: string) => void): P
   report('begun');
   if (job.data === 'outlasts') return void (await rest(100));
   if (job.data === 'exits') process.exit(1);
-  if (job.data === 'throws') void Promise.reject(new Error('unhandled'));
+  if (job.data === 'throws') {
+    process.once('exit', () => {
+      report('exiting');
+      for (;;);
+    });
+    void Promise.reject(new Error('unhandled'));
+  }
   while (job.data === 'blocks' || (job.data === 'polls' && !job.signal.aborted));
   if (!job.signal.aborted) await once(job.signal, 'abort');
   report(job.signal.reason.code);

@@ -157,12 +157,8 @@ test('a close that follows a crash does not refund the attempt', async () => {
   const options = await places.newLog('on disk');
   const tango = await logs.openWithThreads(options);
   await add(tango, ['throws']);
-  const thread = new JobThread(tango);
-  threads.push(thread);
-  const closed = new Promise((resolve) =>
-    thread.worker.once('error', () => resolve(tango.close())),
-  );
-  await within(LATEST_MS, 'the close', closed);
+  await (await start(tango)).says('exiting');
+  await within(LATEST_MS, 'the close', tango.close());
   assert.equal(await outcome(await logs.openWithThreads(options)), [[], 1]);
 });
 
