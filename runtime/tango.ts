@@ -22,7 +22,7 @@ import type {
 } from './objects/changes/transact-options.ts';
 import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
 import { readChanges } from './objects/history/change-feed.ts';
-import type { ObjectsAt, PastWorld } from './objects/history/history.ts';
+import type { ObjectsAt } from './objects/history/history.ts';
 import { Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
 import { Follower } from './objects/playback/follower.ts';
@@ -293,7 +293,7 @@ export class Tango implements AsyncDisposable {
   }
 
   /** @internal For what looks at objects without opening them. */
-  protected get world(): PastWorld {
+  protected get world(): Views {
     return this.#views;
   }
 
@@ -411,6 +411,7 @@ export class Tango implements AsyncDisposable {
     removeClient(this.#waiting);
     this.#gate.ownerEnded();
     this.#leave();
+    this.#views.sessions.logEnded();
   }
 
   async #close(): Promise<void> {
