@@ -15,6 +15,8 @@ import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/r
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-format.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
+import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
+import { COMMON_LENGTH, JOB_LENGTH_MAX } from '../../tango-objects/jobs/job-state.ts';
 import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock-lines.ts';
 import { RANGE_FIELDS } from '../../tango-objects/map-operation.ts';
 import { MAP_ENTRY_LENGTH } from '../../tango-objects/map-view.ts';
@@ -57,8 +59,10 @@ function operationsOf(type: ObjectType<unknown>): string[] {
   assert.ok(describe, `${type.name} must describe its operations, and refuse unknown ones`);
   const lengthOf = (code: number): number | string | undefined => {
     for (let length = LENGTH_MAX; length > 0; length--) {
-      const operation = [code, ...new Array(length - 1).fill([])];
-      if (isKnown(() => describe(operation))) return length === LENGTH_MAX ? 'any' : length;
+      // Some fields are lists, and some are checked numbers.
+      const operations = [[], 1].map((field) => [code, ...new Array(length - 1).fill(field)]);
+      if (operations.some((operation) => isKnown(() => describe(operation))))
+        return length === LENGTH_MAX ? 'any' : length;
     }
     return undefined;
   };
@@ -105,6 +109,8 @@ function otherRows(): string[] {
     'map state length': [MAP_ENTRY_LENGTH],
     'log-map state length': [LOG_MAP_ENTRY_LENGTH],
     'ledgers state length': [SAVED_LEDGER_LENGTH],
+    'jobs state lengths': [JOB_LENGTH_MAX, COMMON_LENGTH],
+    'jobs thread flags': Object.values(ThreadFlag),
     'locks state length': [SAVED_REQUEST_LENGTH],
     'locks state fields': RELEASED_FIELDS,
     'namespace state fields': NODE_FIELDS,

@@ -2,7 +2,8 @@
  * The operations of a TangoJobs, as the log stores them. `now` is the caller's clock. The meaning of a code
  * never changes: new behaviour gets a new code, and the old code is still replayed (format-1-rules.ts).
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { type UnknownFormatError, unknownFormat } from '../../actors/unknown-format.ts';
+import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 
 // Format 1. Only TAKE, DELETE and PAUSE are still written.
@@ -47,6 +48,8 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [LEAVE]: 3,
   [RECOVER]: 4,
 };
+
+const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 
 /** Bits that record what the log knows about a thread, until its end is recorded. */
 export const ThreadFlag = {
@@ -179,13 +182,9 @@ export function describeJobs(change: unknown): JobChange {
 
 /** Throws ERR_UNSUPPORTED for an unknown operation. The message contains no application data. */
 export function checkOperation(operation: unknown): asserts operation is Operation<unknown> {
-  if (!Array.isArray(operation)) throw unknownData('operation', `operation=${typeof operation}`);
-  const code = operation[0] as Operation<unknown>[0];
-  if (typeof code !== 'number' || !(operation.length <= OPERATION_LENGTHS[code])) {
-    const name = typeof code === 'number' ? code : typeof code;
-    throw unknownData('operation', `operation=${name}, length=${operation.length}`);
-  }
-  if (code === FLAG_THREADS) checkFlags('operation', operation[2]);
+  OPERATIONS.check(operation);
+  const [code, , flags] = operation as Operation<unknown>;
+  if (code === FLAG_THREADS) checkFlags('operation', flags);
 }
 
 /** Throws ERR_UNSUPPORTED unless `flags` is a combination of known thread flags. */
@@ -195,7 +194,6 @@ export function checkFlags(what: 'operation' | 'state', flags: unknown): asserts
 }
 
 /** The error for stored data that this version cannot interpret. `which` has the form `name=value`. */
-export function unknownData(what: 'operation' | 'state', which: string): TangoError {
-  const text = `unknown ${what}, probably written by a later version of tangolog`;
-  return new TangoError('ERR_UNSUPPORTED', `${text}: type=jobs, ${which}`);
+export function unknownData(what: 'operation' | 'state', which: string): UnknownFormatError {
+  return unknownFormat(what, `type=jobs, ${which}`);
 }

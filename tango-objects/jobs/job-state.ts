@@ -23,9 +23,9 @@ export type DecodedState<T> =
   | { readonly flags: ReadonlyMap<number, number> }
   | { readonly job: JobEntry<T> };
 
-const JOB_LENGTH_MAX = 9;
+export const JOB_LENGTH_MAX = 9;
 /** How many elements `own` and `next` have in common at their start. */
-const COMMON_LENGTH = 6;
+export const COMMON_LENGTH = 6;
 
 export function* encodeStates<T>(
   { added, failures, paused }: Counters,

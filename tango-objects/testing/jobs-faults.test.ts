@@ -370,7 +370,7 @@ test('an export carries successors, schedules and isolation, and an import resto
   ];
   const tango = await logs.open();
   const target = await jobLines.begin(tango, 'jobs');
-  for (const line of lines) target.take(line);
+  for (const line of lines) target.take(line, Date.now());
   const line = { key: 'd', data: 0, dueAt: 0 };
   const next = { data: 0, dueAt: 0 };
   const bad = [
@@ -381,7 +381,10 @@ test('an export carries successors, schedules and isolation, and an import resto
     { delayMs: 5 },
   ];
   for (const fields of bad)
-    assert.throws(() => target.take({ ...line, ...fields }), /next|dueAt|isolated|delayMs/);
+    assert.throws(
+      () => target.take({ ...line, ...fields }, Date.now()),
+      /next|dueAt|isolated|delayMs/,
+    );
   await tango.checkpoint();
   assert.equal(await exported(tango), lines);
 });
@@ -412,7 +415,7 @@ test('an unknown operation fails reads, work(), feeds and exports', async () => 
         (e) => e,
       ),
     );
-    const { code, message } = error.code === 'ERR_CORRUPT' ? error.cause : error;
+    const { code, message } = error;
     assert.equal(
       [code, /type=jobs, operation=99/.test(message)],
       ['ERR_UNSUPPORTED', true],

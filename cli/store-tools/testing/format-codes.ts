@@ -84,14 +84,26 @@ map operation 8: 5
 map operation 9: 3
 map operation 10: 4
 map operation 11: 3
-jobs operation 0: any
-jobs operation 1: any
-jobs operation 2: any
-jobs operation 3: any
-jobs operation 4: any
-jobs operation 5: any
-jobs operation 6: any
-jobs operation 7: any
+jobs operation 0: 8
+jobs operation 1: 3
+jobs operation 2: 5
+jobs operation 3: 6
+jobs operation 4: 4
+jobs operation 5: 2
+jobs operation 6: 4
+jobs operation 7: 3
+jobs operation 8: 9
+jobs operation 9: 3
+jobs operation 10: 6
+jobs operation 11: 7
+jobs operation 12: 6
+jobs operation 13: 6
+jobs operation 14: 3
+jobs operation 15: 3
+jobs operation 16: 3
+jobs operation 17: 4
+jobs state lengths: 9 6
+jobs thread flags: 1 2 4 8
 locks operation 0: 5
 locks operation 1: 5
 locks operation 2: 5

@@ -45,6 +45,15 @@ async function sinceFormat2(tango: Tango, key: string): Promise<void> {
   await expiring.clear({ prefix: 'cleared' });
   const jobs = await tango.jobs('jobs');
   await jobs.add(key, { key, delayMs: CENTURY_MS, priority: 3 });
+  await jobs.add(key, { key: `${key} repeats`, everyMs: 60_000, delayMs: CENTURY_MS });
+  await jobs.add(key, { key: `${key} fails`, retries: 0 });
+  await jobs.add(key, { key: `${key} succeeds` });
+  const stop = new AbortController();
+  const work = jobs.work((job) => {
+    if (job.key.endsWith('fails')) throw new Error('failed', { cause: 'on purpose' });
+    stop.abort();
+  }, stop);
+  await work;
   await (await tango.lock('permits', { permits: 2 })).acquire();
 }
 
