@@ -8,6 +8,7 @@ import { MESSAGE_HEADER_WORDS } from './message-codec.ts';
 /** Streams one entry may belong to: header slots per entry. */
 export const STREAMS_PER_ENTRY_MAX = 32;
 export const REPLICAS_MAX = 8;
+export const STORAGE_UNITS_MAX = 64;
 /** Stream ids are 31 bits. */
 export const STREAM_ID_MAX = 0x7fff_ffff;
 /** Streams that can exist in one log: 40 bytes each at K = 4, touched when used. */

@@ -110,6 +110,8 @@ function isSocketFile(path: string): boolean {
  * does not block. The peer must have nothing left to send.
  */
 export function hasPeerClosed(socket: Socket, path: string): boolean {
+  // Node has already seen the end, and has not emitted 'close' yet.
+  if (socket.destroyed || socket.readableEnded) return true;
   const { fd = -1 } = (socket as { _handle?: { fd?: number } })._handle ?? {};
   try {
     if (fd >= 0) return readSync(fd, new Uint8Array(1)) === 0;

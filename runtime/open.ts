@@ -117,7 +117,7 @@ export interface LogContents {
   readonly checked?: LogOptions;
   /** Before any other thread knows of the log. */
   fill(memory: LogMemory, options: LogOptions): Promise<Recovered> | undefined;
-  /** For a log on disk, once nothing can refuse the open. Until then the owner holds the pen. */
+  /** For a log on disk, once nothing can refuse the open. Until then the owner holds the write lock. */
   startJournal?(link: MailboxLink): Promise<void>;
   close?(): Promise<void>;
 }

@@ -320,7 +320,10 @@ export class Tango implements AsyncDisposable {
     return this.#gate.run(this.#parts.link.run(procedure));
   }
 
-  /** Counters, read from shared memory; never blocks. For `memory`, see docs/metrics.md. */
+  /**
+   * Counters, read from shared memory. Reading `memory` or `states` of the result starts measuring the
+   * objects in the background, and the first read blocks for up to 100 ms: docs/metrics.md.
+   */
   stats(): TangoStats {
     const { memory, link } = this.#parts;
     const { client } = link;

@@ -1,12 +1,11 @@
 /** A store on the disk as a log that only this process knows: read, and not changed. */
+import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
-
-const UNITS_MAX = 64;
 
 /**
  * Calls `use` with all objects as they were last. Rejects with what it throws, ERR_LOCKED if the store is
@@ -38,7 +37,7 @@ async function openLargeEnough(store: ReadOnlyStore): Promise<Tango> {
       logBytes,
       entryBytesMax,
       backpointers,
-      storageUnits: Math.min(units, UNITS_MAX),
+      storageUnits: Math.min(units, STORAGE_UNITS_MAX),
       spareUnits: 0,
       // One copy is enough: nothing fails here that would leave the other one.
       replicas: 1,
@@ -49,7 +48,7 @@ async function openLargeEnough(store: ReadOnlyStore): Promise<Tango> {
       return await openWith(Tango, options, { fill: (memory) => store.fill(memory) });
     } catch (error) {
       const isTooSmall = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
-      if (!isTooSmall || units >= UNITS_MAX) throw error;
+      if (!isTooSmall || units >= STORAGE_UNITS_MAX) throw error;
     }
   }
 }

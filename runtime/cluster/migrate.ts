@@ -81,7 +81,8 @@ export async function migrate(
 
 async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise<void> {
   const { client, holds } = log;
-  const { sequencer, sizes, threads } = client.memory;
+  const { counters, sequencer, sizes, threads } = client.memory;
+  const { trims } = counters.sum();
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
@@ -116,7 +117,8 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     try {
       checkSequencer(client);
       await copyTo(client.tail());
-      await log.run(checkNoneTrimmedSince(client, trimmed));
+      // The check scans the log while all writers wait.
+      if (counters.sum().trims !== trims) await log.run(checkNoneTrimmedSince(client, trimmed));
       const { logBytes, entryBytesMax, backpointers } = sizes;
       const processesBefore = processOf(threads.numbered());
       const chains = client.map.active.extents.length;
@@ -144,8 +146,11 @@ function* checkNoneTrimmedSince(client: LogClient, trimmed: readonly Position[])
 }
 
 function overtakenError(): TangoError {
-  const text = 'the log was trimmed while it was copied, and stays where it is';
-  return new TangoError('ERR_TRIMMED', `${text}: pause log.trim() and log.trimPrefix() meanwhile`);
+  const text = 'the migration was cancelled because the log was trimmed while it was copied';
+  return new TangoError(
+    'ERR_TRIMMED',
+    `${text}: do not call log.trim() or log.trimPrefix() during it`,
+  );
 }
 
 /** The move needs the sequencer's lock. As long as a thread has it, no sequencer is taken away. */

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { TangoError } from '../../actors/tango-error.ts';
 import { firstIncarnation, processAfter, processOf } from '../../shared-memory/process-table.ts';
-import { untilKeptOrRefused } from '../log/kept.ts';
+import { untilDurableOrRefused } from '../log/kept.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
@@ -36,7 +36,10 @@ export async function backUp(log: LogToCopy, directory: string): Promise<Positio
       if (end !== undefined) return end;
     }
     const text = `trims removed entries before the backup had copied them: attempts=${ATTEMPTS_MAX}`;
-    throw new TangoError('ERR_TRIMMED', `${text}; pause log.trim() and log.trimPrefix() meanwhile`);
+    throw new TangoError(
+      'ERR_TRIMMED',
+      `${text}; do not call log.trim() or log.trimPrefix() during a backup`,
+    );
   } catch (error) {
     throw unusable(path, error);
   } finally {
@@ -107,9 +110,8 @@ function* copy(
       yield* pause(0);
     } while (writer.mark < end);
     if (batches.trimmedPositions !== trimmedBefore) return undefined;
-    // The copy must not have changes that a crash takes from the store. But it rescues those of a failed
-    // disk.
-    yield* untilKeptOrRefused(client, end);
+    // Only a full or failed disk lets the copy contain changes that are not durable.
+    yield* untilDurableOrRefused(client, end);
     return end;
   } finally {
     holds.release(held);

@@ -4,7 +4,7 @@
  *   fill()     reads the store into memory. A new or larger store is prepared under a temporary name
  *   commit()   once nothing can refuse the open any more: the first write to the store
  *
- * In between the owner holds the pen, which keeps the journal away from the file.
+ * In between the owner holds the file's write lock (JournalPen), which keeps the journal away from the file.
  */
 
 import { randomInt } from 'node:crypto';
@@ -146,7 +146,7 @@ export class KeptStore {
     }
   }
 
-  /** Commits, and passes the owner's pen to the journal. */
+  /** Commits, and passes the file's write lock to the journal. */
   async startJournal(link: MailboxLink): Promise<void> {
     const { client } = link;
     this.commit(client.memory);

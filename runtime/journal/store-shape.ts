@@ -11,7 +11,9 @@
  *
  * Every later format has this block as well, so that it is told from a damaged one.
  */
+
 import { crc32 } from 'node:zlib';
+import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
@@ -32,7 +34,6 @@ const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
 /** Of the log's memory: what is not trimmed is at most as much, and a part of a segment is lost. */
 const SEGMENTS = 32;
-const STORAGE_UNITS_MAX = 64;
 
 export interface StoreShape {
   /** Of this store alone: seeds its checksums. */

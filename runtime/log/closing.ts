@@ -8,7 +8,7 @@ import type { TangoError } from '../../actors/tango-error.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { endLostError } from './disk-error.ts';
-import { untilKeptOrRefused } from './kept.ts';
+import { untilDurableOrRefused } from './kept.ts';
 import type { LogAccess } from './log-access.ts';
 import type { MailboxLink } from './mailbox-link.ts';
 
@@ -22,7 +22,7 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
   const { sequencer, threads } = client.memory;
   const tail = client.tail();
   // It rejects if the owner ends meanwhile. The durable mark decides in that case, too.
-  await link.run(untilKeptOrRefused(client, tail)).catch(() => {});
+  await link.run(untilDurableOrRefused(client, tail)).catch(() => {});
   if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
   return endLostError(sequencer.refused());
 }

@@ -16,8 +16,8 @@ export function journalAwayError(state: string): TangoError {
 /** The error of close(). `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED; 0 if the journal has died. */
 export function endLostError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
-  const why = reason === 0 ? ': the thread that writes them has ended' : '';
-  const text = `the log is closed, and the disk does not have its last changes${why}`;
+  const why = reason === 0 ? ': the journal thread has exited' : '';
+  const text = `the log is closed, and its last changes could not be flushed${why}`;
   return new TangoError(code, text);
 }
 

@@ -41,7 +41,7 @@ export function* untilKept(
 }
 
 /** Ends once the disk has every position below `position`, or refuses writes: it is full, or has failed. */
-export function* untilKeptOrRefused(client: LogAccess, position: Position): Procedure<void> {
+export function* untilDurableOrRefused(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer } = client.memory;
   while (sequencer.isKept && sequencer.durableMark() < position && sequencer.refused() === 0) {
     checkJournal(client);

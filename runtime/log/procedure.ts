@@ -58,3 +58,22 @@ export function* call(request: Call): Procedure<Answer> {
 export function* pause(pauseMs: number): Procedure<void> {
   yield { pauseMs };
 }
+
+/** Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns whether it ran to its end. */
+export function* unlessCancelled(
+  procedure: Procedure<void>,
+  isCancelled: () => boolean,
+): Procedure<boolean> {
+  try {
+    for (
+      let step = procedure.next(AFTER_PAUSE);
+      !step.done;
+      step = procedure.next(yield step.value)
+    ) {
+      if (isCancelled()) return false;
+    }
+    return true;
+  } finally {
+    procedure.return();
+  }
+}

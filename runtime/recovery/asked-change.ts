@@ -1,5 +1,7 @@
 /** What an application may ask of a reconfiguration: checked before anything is sealed. */
+
 import type { UnitId } from '../../actors/actor-ids.ts';
+import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { checkInteger, checkKeys, invalid } from '../log/arguments.ts';
@@ -17,7 +19,6 @@ export interface ProjectionChange {
 }
 
 const KEYS = ['remove', 'add', 'sequencer'];
-const UNITS_MAX = 64;
 
 /** Throws ERR_INVALID_ARGUMENT before anything is changed. */
 export function checkChange(client: LogAccess, change: ProjectionChange): void {
@@ -42,7 +43,7 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
       const text = 'the log is that of a cluster, and has to fit the memory of each process';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
-    checkInteger('add', add, 1, UNITS_MAX);
+    checkInteger('add', add, 1, STORAGE_UNITS_MAX);
     if (add % replicas !== 0) throw invalid('add', add, `a multiple of replicas=${replicas}`);
   }
   client.refreshProjection();

@@ -97,13 +97,15 @@ export function withMemory(
   sizes: StateSizes,
 ): TangoStats {
   const { latest } = sizes;
+  const { appends } = client.counters;
   const limit = statesMax(client.memory);
   let used: number | undefined;
   const read = (): number => {
     if (used !== undefined) return used;
+    // Stats that were saved for a comparison must not include what this thread has changed since.
+    const hasChanged = client.counters.appends !== appends;
     const now = sizes.readSync();
-    // The figures stay those of the call to stats(), however late they are read.
-    used = (client.tail() === others.log.tail ? now : latest).used;
+    used = (hasChanged ? latest : now).used;
     return used;
   };
   const stats: TangoStats = {

@@ -4,7 +4,7 @@
  */
 import { nextTurn } from '../../runtime/log/abort.ts';
 import { invalid } from '../../runtime/log/arguments.ts';
-import { untilKeptOrRefused } from '../../runtime/log/kept.ts';
+import { untilDurableOrRefused } from '../../runtime/log/kept.ts';
 import { isTurnOver } from '../../runtime/log/turns.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
@@ -23,9 +23,8 @@ export async function* runningExport(
   await world.sync();
   const copies = new Copies(world, { typeOf: (one) => classOfObject(one).type, hasValues: true });
   const objects = await copies.follow((all) => chosen(all, names));
-  // The export must not have changes that a crash takes from the store. But it rescues those of a failed
-  // disk.
-  await world.run(untilKeptOrRefused(world.client, world.playback.position));
+  // Only a full or failed disk lets the export contain changes that are not durable.
+  await world.run(untilDurableOrRefused(world.client, world.playback.position));
   const { logBytes, entryBytesMax, storageUnits, replicas, backpointers } =
     world.client.memory.sizes;
   const sizes = { logBytes, entryBytesMax, storageUnits, replicas, backpointers };

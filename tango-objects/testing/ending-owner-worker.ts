@@ -1,4 +1,5 @@
 /** For tests: a thread that owns a log and ends when asked, or one that blocks in calls on that log. */
+import { setImmediate } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach, type OpenOptions, open, TangoError, type TangoHandle } from 'tangolog';
 
@@ -6,7 +7,8 @@ export type Ending = 'exit' | 'throw' | 'return' | 'close';
 export type BlockingCall = 'setSync' | 'transactSync' | 'appendSync' | 'trimSync';
 export type EndingData =
   | { readonly options: OpenOptions }
-  | { readonly handle: TangoHandle; readonly call: BlockingCall };
+  | { readonly handle: TangoHandle; readonly call: BlockingCall }
+  | { readonly handle: TangoHandle; readonly turns: number };
 
 async function own(options: OpenOptions): Promise<void> {
   const tango = await open(options);
@@ -47,5 +49,25 @@ async function block(handle: TangoHandle, call: BlockingCall): Promise<void> {
   parentPort?.postMessage(codes);
 }
 
+/**
+ * Computes until the test opens the gate, lets its event loop turn so many times, and then blocks in a call.
+ */
+async function blockLater(handle: TangoHandle, turns: number): Promise<void> {
+  const map = await (await attach(handle)).map('orders');
+  const gate = new Int32Array(new SharedArrayBuffer(4));
+  await setImmediate();
+  parentPort?.postMessage(gate);
+  while (gate[0] === 0) performance.now();
+  for (let turn = 0; turn < turns; turn++) await setImmediate();
+  try {
+    map.setSync(turns, turns);
+    parentPort?.postMessage('none');
+  } catch (error) {
+    parentPort?.postMessage(TangoError.from(error).code);
+  }
+}
+
 const data = workerData as EndingData;
-void ('options' in data ? own(data.options) : block(data.handle, data.call));
+if ('options' in data) void own(data.options);
+else if ('turns' in data) void blockLater(data.handle, data.turns);
+else void block(data.handle, data.call);

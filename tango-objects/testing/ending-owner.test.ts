@@ -57,4 +57,23 @@ for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   });
 }
 
+// Node reports a closed socket in steps, and a call may block between any two of them.
+endingOwner('ends a blocking call whenever the event loop of its thread last turned', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+  const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
+  const [handle] = await once(owner, 'message');
+  const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
+  try {
+    const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
+    const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
+    await owner.terminate();
+    for (const [gate] of gates) gate[0] = 1;
+    const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
+    assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
+  } finally {
+    await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
+    rmSync(directory, { recursive: true });
+  }
+});
+
 endingOwner.run();

@@ -12,7 +12,7 @@ import { until, within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import type { MetricsOptions } from '../watching/metrics.ts';
 import { mergeMetrics } from '../watching/metrics-text.ts';
-import { codeOf, OpenedLogs } from './opened-logs.ts';
+import { codeOf, OpenedLogs, viewsOf } from './opened-logs.ts';
 
 const MEGABYTE = 1_000_000;
 const metrics = suite('metrics');
@@ -165,6 +165,26 @@ metrics('measuring disturbs neither checkpoints nor close()', async () => {
   tango.metrics();
   await tango.close();
   assert.is(tango.stats().busy, 0);
+});
+
+metrics('the first reading has the data, also if another thread appends meanwhile', async () => {
+  const tango = await logs.open();
+  await fill(tango);
+  const stats = (await logs.attach(tango)).stats();
+  tango.log.appendSync(new Uint8Array(1));
+  assert.ok(stats.memory.used >= MEGABYTE);
+});
+
+metrics('a measurement gives way to a checkpoint of its thread', async () => {
+  const tango = await logs.open();
+  const map = await tango.map('map');
+  await tango.transact(() => {
+    for (let key = 0; key < 50_000; key++) map.setSync(key, key);
+  });
+  const { checkpointer, run } = viewsOf(tango);
+  const measured = run(checkpointer.measureStates(() => false));
+  await tango.checkpoint();
+  assert.is(await measured, undefined);
 });
 
 metrics('two logs are served together, each metric as one group', async () => {

@@ -30,6 +30,7 @@ import {
   publish,
   Turns,
   trimPrefix,
+  unlessCancelled,
 } from '../records/log.ts';
 import {
   type BatchRecord,
@@ -82,6 +83,8 @@ export class Checkpointer {
   #offered = new Map<ObjectId, Section>();
   /** Whether states are being encoded, or about to be: only those of one position at a time. */
   #isEncoding = false;
+  /** A checkpoint has found the encoder busy. A measurement then gives way. */
+  #isEncoderWanted = false;
   /** How many bytes the last checkpoint took, and up to where the log is covered, as far as it was played. */
   #stateBytes = 0;
   #covered: Position = 0;
@@ -253,19 +256,17 @@ export class Checkpointer {
     }
   }
 
-  /** The size of each present state. Writes nothing. undefined: `isCancelled` was true at a pause. */
+  /** The size of each present state; writes nothing. undefined: it was cancelled, or a checkpoint is due. */
   *measureStates(isCancelled: () => boolean): Procedure<Map<ObjectId, number> | undefined> {
     while (this.#isEncoding) {
       if (isCancelled()) return undefined;
       yield* pause(TURN_MS);
     }
     this.#isEncoding = true;
+    this.#isEncoderWanted = false;
+    const isOver = (): boolean => isCancelled() || this.#isEncoderWanted;
     try {
-      yield* this.#takeStates();
-      const encoding = this.#encoder.encode();
-      for (let step = encoding.next(); !step.done; step = encoding.next(yield step.value)) {
-        if (isCancelled()) return undefined;
-      }
+      if (!(yield* unlessCancelled(this.#encodeStates(), isOver))) return undefined;
       return new Map(Array.from(this.#encoder.states, ([object, { length }]) => [object, length]));
     } finally {
       this.#end();
@@ -273,18 +274,18 @@ export class Checkpointer {
   }
 
   *#sizeOfStates(): Procedure<number> {
-    yield* this.#takeStates();
-    yield* this.#encoder.encode();
+    yield* this.#encodeStates();
     return this.#ofStates();
   }
 
-  *#takeStates(): Procedure<void> {
+  *#encodeStates(): Procedure<void> {
     const { client, playback } = this.#world;
     yield* playback.playTo(client.tail());
     const companion = yield* this.#companion(this.#missing(), playback.position);
     this.#encoder.clear();
     this.#encoder.takeHosted();
     this.#encoder.take(companion.players);
+    yield* this.#encoder.encode();
   }
 
   /** What the states take that this thread writes itself. */
@@ -296,6 +297,7 @@ export class Checkpointer {
   }
 
   #tryTake(takesOver = false): boolean {
+    this.#isEncoderWanted = this.#isEncoding;
     if (this.#isEncoding || this.turns.isElsewhere) return false;
     const { incarnation, membership, memory } = this.#world.client;
     const keeps = (owner: number): boolean => !takesOver && membership.lives(owner);

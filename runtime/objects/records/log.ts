@@ -22,7 +22,7 @@ export type { Position, StreamId } from '../../log/log-entry.ts';
 export { Look } from '../../log/look.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
 export type { OpenGate } from '../../log/open-gate.ts';
-export { type Procedure, pause } from '../../log/procedure.ts';
+export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
 export { readPosition, unwritten } from '../../log/read.ts';
 export { type Completion, Settled } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
