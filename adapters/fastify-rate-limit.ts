@@ -50,21 +50,13 @@ class LimitStore implements FastifyRateLimitStore {
   readonly #limit: Limit;
   /** Prepended to the keys of this limit. */
   readonly #scope: string;
-  /**
-   * For a group, the scopes that its routes have without `groupId`. Earlier releases counted there, so the
-   * first window of a group starts with those counts.
-   */
-  readonly #routeScopes: readonly string[];
   /** How many children have each name. */
   readonly #children = new Map<string, number>();
-  /** The #routeScopes of each group of children. */
-  readonly #groups = new Map<string, string[]>();
 
-  constructor(counts: HitCounts, limit: Limit, scope: string, routeScopes: readonly string[] = []) {
+  constructor(counts: HitCounts, limit: Limit, scope: string) {
     this.#counts = counts;
     this.#limit = limit;
     this.#scope = scope;
-    this.#routeScopes = routeScopes;
   }
 
   incr(client: string, callback: Callback<State>, third: number, fourth: number): void {
@@ -92,25 +84,16 @@ class LimitStore implements FastifyRateLimitStore {
     const name = nameOf(limit);
     const nth = (this.#children.get(name) ?? 0) + 1;
     this.#children.set(name, nth);
-    const scope = `${name} #${nth}|`;
     const { groupId }: Limit = limit;
-    if (!groupId) return new LimitStore(this.#counts, limit, scope);
-    const routeScopes = this.#groups.get(groupId) ?? [];
-    routeScopes.push(scope);
-    this.#groups.set(groupId, routeScopes);
-    return new LimitStore(this.#counts, limit, `group ${JSON.stringify(groupId)}|`, routeScopes);
+    const scope = groupId ? `group ${JSON.stringify(groupId)}|` : `${name} #${nth}|`;
+    return new LimitStore(this.#counts, limit, scope);
   }
 
   /** Without `step` it only reads. */
   #answer(client: unknown, callback: Callback<State>, step?: Step): void {
     callBack(callback, async () => {
-      const clientKey = clientKeyOf(client);
-      const key = this.#scope + clientKey;
-      const formerKeys = this.#routeScopes.map((scope) => scope + clientKey);
-      const counts = this.#counts;
-      return stateOf(
-        await (step ? counts.change(key, step, formerKeys) : counts.get(key, formerKeys)),
-      );
+      const key = this.#scope + clientKeyOf(client);
+      return stateOf(await (step ? this.#counts.change(key, step) : this.#counts.get(key)));
     });
   }
 }

@@ -67,9 +67,9 @@ export class GroupCommit {
       if (this.#open === group) this.closeGroup();
       // In these two cases nothing was changed, and one bad call must not fail the others.
       const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
-      const retries = calls.length > 1 && (hasThrown || isTooLarge);
+      const shouldRetry = calls.length > 1 && (hasThrown || isTooLarge);
       for (const call of calls) {
-        if (retries) void this.#commit({ calls: [call], characters: 0 });
+        if (shouldRetry) void this.#commit({ calls: [call], characters: 0 });
         else call.reject(error);
       }
     }

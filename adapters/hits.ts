@@ -30,29 +30,21 @@ export class HitCounts {
     return `${this.#keys.map.name}:${this.#keys.prefix}`;
   }
 
-  /** `formerKeys`: as for change(). */
-  get(key: string, formerKeys: readonly string[] = []): Promise<Window> {
+  get(key: string): Promise<Window> {
     const keys = this.#keys;
     const isStale = keys.isClustered && !keys.needsSync;
-    if (isStale) return keys.read(() => this.#find(key, formerKeys));
+    if (isStale) return keys.read(() => this.#read(key));
     // A transaction reads count and deadline at one moment, and waits for a cluster by itself.
-    return this.change(key, (hits) => hits, formerKeys);
+    return this.change(key, (hits) => hits);
   }
 
-  /**
-   * Applies `step` atomically, and resolves to its result. If `key` has no window, `step` receives the sum
-   * of the windows of `formerKeys`.
-   */
-  change<T extends Window>(
-    key: string,
-    step: Step<T>,
-    formerKeys: readonly string[] = [],
-  ): Promise<T> {
+  /** Applies `step` atomically, and resolves to its result. */
+  change<T extends Window>(key: string, step: Step<T>): Promise<T> {
     const { map, prefix } = this.#keys;
     const stored = prefix + key;
     return this.#keys.update(stored, () => {
       const now = Date.now();
-      const before = this.#find(key, formerKeys);
+      const before = this.#read(key);
       const after = step(before, now);
       if (after === before) return after;
       if (after === undefined) map.deleteSync(stored);
@@ -63,10 +55,6 @@ export class HitCounts {
 
   clear(): Promise<void> {
     return this.#keys.clear();
-  }
-
-  #find(key: string, formerKeys: readonly string[]): Window {
-    return this.#read(key) ?? sumOf(formerKeys.flatMap((former) => this.#read(former) ?? []));
   }
 
   #read(key: string): Window {
@@ -103,10 +91,4 @@ export function addHit(hits: Window, now: number, windowMs: number): Hits {
 /** Opens no window, and stops at zero. */
 export function refundHit(hits: Window): Window {
   return hits?.count ? { count: hits.count - 1, endsAt: hits.endsAt } : hits;
-}
-
-function sumOf(windows: readonly Hits[]): Window {
-  if (windows.length === 0) return undefined;
-  const count = windows.reduce((sum, hits) => sum + hits.count, 0);
-  return { count, endsAt: Math.max(...windows.map(({ endsAt }) => endsAt)) };
 }

@@ -12,6 +12,7 @@ interface WebSession {
 }
 
 const MINUTE_MS = 60_000;
+const EXPIRES = /(?<="expires":)"[^"]*"/;
 
 export class WebSessions<Session extends WebSession> {
   readonly #keys: PrefixedKeys<string>;
@@ -60,18 +61,19 @@ export class WebSessions<Session extends WebSession> {
     const { map, prefix, needsSync } = this.#keys;
     const key = prefix + id;
     const endsAt = this.#endOf(session);
-    // The body may run later, after the caller has changed the cookie again.
-    const cookie: Cookie | undefined = session.cookie && JSON.parse(JSON.stringify(session.cookie));
+    // Serialized now: the body may run after the caller has changed the cookie again.
+    const cookie = session.cookie && JSON.stringify(session.cookie);
     const hasDeadline = (): boolean => isAsGood(map.expiresAt(key) ?? 0, endsAt);
-    if (!needsSync && hasDeadline() && hasSettings(this.#load(key), cookie))
+    if (!needsSync && hasDeadline() && hasSettings(map.get(key) ?? '', cookie)) {
       return Promise.resolve();
+    }
     const renew = (): void => {
-      const stored = this.#load(key);
+      const stored = map.get(key);
       if (stored === undefined) return;
       const leftMs = endsAt - Date.now();
       if (leftMs <= 0) map.deleteSync(key);
-      else if (!hasSettings(stored, cookie)) {
-        map.setSync(key, JSON.stringify({ ...stored, cookie }), { ttlMs: ttlOf(leftMs) });
+      else if (cookie !== undefined && !hasSettings(stored, cookie)) {
+        map.setSync(key, withCookie(stored, cookie), { ttlMs: ttlOf(leftMs) });
       } else if (!hasDeadline()) map.touchSync(key, ttlOf(leftMs));
     };
     return this.#send(this.#keys.update(key, renew));
@@ -120,8 +122,17 @@ function isAsGood(stored: number, wanted: number): boolean {
   return isSameSecond && wanted - Date.now() >= MINUTE_MS;
 }
 
-/** Whether the session's cookie equals `cookie` except for its expiry date, which the deadline holds. */
-function hasSettings(session: WebSession | undefined, cookie: Cookie | undefined): boolean {
-  const settings = (one?: Cookie): string => JSON.stringify({ ...one, expires: !!one?.expires });
-  return cookie === undefined || settings(session?.cookie) === settings(cookie);
+/**
+ * Whether the stored session has this cookie, except for its expiry date, which the deadline holds. Compares
+ * JSON, because most requests end with a touch and a session may be large. The cookie comes first in it.
+ */
+function hasSettings(stored: string, cookie: string | undefined): boolean {
+  if (cookie === undefined) return true;
+  const wanted = `{"cookie":${cookie}`;
+  return stored.slice(0, wanted.length).replace(EXPIRES, '') === wanted.replace(EXPIRES, '');
+}
+
+function withCookie(stored: string, cookie: string): string {
+  const { cookie: _replaced, ...data }: WebSession = JSON.parse(stored);
+  return JSON.stringify({ cookie: JSON.parse(cookie), ...data });
 }

@@ -164,14 +164,6 @@ export const limitCases: Cases = {
     assert.equal(await ask('/b'), '200 for 1 h');
   },
 
-  async 'fastify-rate-limit: a group takes over the counts that were stored per route'({ maps }) {
-    const views = await maps();
-    await views[0].set('GET /a #1|127.0.0.1codes', 1, { ttlMs: HOUR_MS / 4 });
-    await views[0].set('GET /b #1|127.0.0.1codes', 1, { ttlMs: HOUR_MS / 2 });
-    const ask = await limited(views, {}, addGroups);
-    assert.equal(await ask('/a', '/b'), '200 for 0.5 h, 429 for 0.5 h');
-  },
-
   async 'fastify-rate-limit: max and timeWindow hold when they equal other options'({
     maps,
     pass,
