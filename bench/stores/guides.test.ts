@@ -197,6 +197,12 @@ testIf(hasLmdb, 'lmdb: what does not arrive is listed', async () => {
   assert.equal(await entriesOf(tango, 'versions'), [['a', 1]]);
   assert.equal([...(await tango.sortedMap('mixed')).keys()], ['a', Uint8Array.of(255)]);
   assert.match(exported(['from-lmdb.mjs', 'plain']), /"root".*"key":null,"value":2/);
+  evaluate(`import { open } from 'lmdb';
+    const root = open({ path: 'plain' });
+    await root.openDB('root').put('b', 3);`);
+  const both = exported(['from-lmdb.mjs', 'plain']);
+  assert.match(both, /"_root".*"value":2/);
+  assert.match(both, /"root".*"key":"b"/);
   assert.is.not(run(['from-lmdb.mjs', 'mistyped']).status, 0);
 });
 
@@ -234,10 +240,22 @@ testIf(hasSqlite(), 'better-sqlite3', async () => {
   execute(`CREATE VIRTUAL TABLE texts USING fts5 (body);
     CREATE TABLE hidden (rowid, _rowid_, oid);
     CREATE TABLE nulls (k TEXT PRIMARY KEY, v);
-    INSERT INTO nulls VALUES (NULL, 1), (NULL, 2)`);
-  const leftOut = [/virtual table texts/, /table hidden/, /row of nulls .*v: 2/];
+    INSERT INTO nulls VALUES (NULL, 1), (NULL, 2);
+    CREATE TABLE page_content (body);
+    INSERT INTO page_content VALUES ('text');
+    CREATE VIRTUAL TABLE page USING fts5 (body, content = 'page_content');
+    CREATE TABLE blobs (k, l, PRIMARY KEY (k, l));
+    INSERT INTO blobs VALUES (NULL, zeroblob(60)), (NULL, CAST(zeroblob(59) || x'01' AS BLOB))`);
+  const leftOut = [
+    /virtual table texts/,
+    /virtual table page/,
+    /table hidden/,
+    /row of nulls .*v: 2/,
+  ];
   await using second = await imported(exported(script, leftOut));
   assert.equal(await entriesOf(second, 'nulls'), [[null, { v: 1 }]]);
+  assert.equal(await entriesOf(second, 'page_content'), [[1, { body: 'text' }]]);
+  assert.is((await entriesOf(second, 'blobs')).length, 2);
   assert.is.not(run([script[0], 'mistyped.db']).status, 0);
 });
 
