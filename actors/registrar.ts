@@ -15,7 +15,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import type { Flight } from '../shared-memory/flight.ts';
 import { hasNumbers } from '../shared-memory/process-table.ts';
-import { setTimeout } from '../shared-memory/real-time.ts';
+import { performance, setTimeout } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import {
   hasPeerClosed,
@@ -37,6 +37,8 @@ interface Registration {
 const FOREIGN = 'the handle is of this log';
 /** Until the next try to connect where more threads wait than the system allows. */
 const CROWDED_MS = 10;
+/** The least time between two system calls that check for the owner's end. */
+const PROBE_MS = 100;
 
 type Answer = Registration | { readonly error: unknown };
 
@@ -129,17 +131,12 @@ export class Attachment {
   readonly registration: Registration;
   readonly #socket: Socket;
   readonly #path: string;
-  readonly #onClosed: () => void;
+  #nextProbeMs = 0;
+  #isOwnerGone = false;
 
-  private constructor(
-    socket: Socket,
-    path: string,
-    registration: Registration,
-    onClosed: () => void,
-  ) {
+  private constructor(socket: Socket, path: string, registration: Registration) {
     this.#socket = socket;
     this.#path = path;
-    this.#onClosed = onClosed;
     this.registration = registration;
   }
 
@@ -173,15 +170,19 @@ export class Attachment {
     socket.resume();
     // The registration alone keeps no thread alive.
     socket.unref();
-    return new Attachment(socket, address.path, answer, onClosed);
+    return new Attachment(socket, address.path, answer);
   }
 
-  /** Calls `onClosed` now if the owner has gone. For a thread whose event loop is blocked. */
-  poll(): void {
-    if (!hasPeerClosed(this.#socket, this.#path)) return;
-    this.#socket.removeAllListeners('close').destroy();
-    this.#onClosed();
-  }
+  /**
+   * For a thread whose event loop is blocked, and which therefore gets no `onClosed`. Cheap to call often.
+   */
+  readonly isOwnerGone = (): boolean => {
+    if (!this.#isOwnerGone && performance.now() >= this.#nextProbeMs) {
+      this.#nextProbeMs = performance.now() + PROBE_MS;
+      this.#isOwnerGone = hasPeerClosed(this.#socket, this.#path);
+    }
+    return this.#isOwnerGone;
+  };
 
   /** Gives the index back; settles once the socket is closed. */
   async leave(): Promise<void> {

@@ -3,7 +3,7 @@
  * the command line or in NODE_OPTIONS: an application's server would listen at the same port once more.
  */
 
-import { statSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -40,8 +40,8 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
 /** The option that lets a thread start after the working directory was deleted; none while it exists. */
 function cwdFallback(): string[] {
   try {
-    // cwd() may return a cached path.
-    statSync(process.cwd());
+    // process.cwd() may return a cached path, at which there may be a new directory.
+    realpathSync.native('.');
     return [];
   } catch {
     return [`--require=${fileURLToPath(commonJsEntry('actors/cwd-fallback'))}`];

@@ -271,10 +271,11 @@ export async function attachAs<T extends Tango>(
     const own = { memory, kind, flight, thread, incarnation, times, waitsForDisk };
     const { link, watched } = await linked(own, handle.watch, handle.store, leavings);
     leave = () => watched.leave();
-    link.pollOwner = () => attachment.poll();
     // BEFORE any thread may have to wait for this one: its death in flight must be noticed.
     await link.holding(watched.introduced);
-    tango = new Type({ handle, memory, link, watched, closeShared: () => attachment.leave() });
+    const { isOwnerGone } = attachment;
+    const closeShared = (): Promise<void> => attachment.leave();
+    tango = new Type({ handle, memory, link, watched, isOwnerGone, closeShared });
   } catch (error) {
     for (const leave of leavings.reverse()) await leave();
     throw memoryError(error, 'lower entryBytesMax');

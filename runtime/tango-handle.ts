@@ -77,5 +77,7 @@ export interface TangoParts {
     readonly open: (options: OpenOptions) => Promise<unknown>;
   };
   readonly watched: Watched;
+  /** For attached threads. Needs no event loop. */
+  readonly isOwnerGone?: () => boolean;
   readonly closeShared: () => Promise<void>;
 }

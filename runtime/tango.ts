@@ -12,6 +12,7 @@ import { addClient, removeClient, type WaitingClient } from './log/endless-waits
 import { untilKept } from './log/kept.ts';
 import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
+import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { takeTurns } from './log/turns.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
@@ -103,6 +104,8 @@ export class Tango implements AsyncDisposable {
       setHeld: (isHeld) => memory.threads.setHeld(link.thread, isHeld),
     };
     addClient(this.#waiting);
+    const { isOwnerGone } = parts;
+    if (isOwnerGone) pollOwnerWhileBlocked(link, this.#gate, isOwnerGone, () => this.ownerClosed());
   }
 
   /** @internal See settle-in.ts. */

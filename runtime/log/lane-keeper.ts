@@ -70,7 +70,10 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    if (begunMs !== undefined) counters.timed(client.context.now() - begunMs);
+    if (begunMs !== undefined) {
+      counters.timed(client.context.now() - begunMs);
+      client.onTimedAppend();
+    }
     return position;
   }
 

@@ -69,6 +69,8 @@ export abstract class LogAccess {
   isBlocked = false;
   /** The owner may not have started their threads yet. */
   needsActors = (): void => {};
+  /** Called after one in APPENDS_PER_TIMED appends through a lane, which never wait for another thread. */
+  onTimedAppend = (): void => {};
   /** The number of this writer's last append: there is none without an entry. */
   sequence = 0;
   /** For whatever this thread sends: it is copied before the call that sends it returns. */

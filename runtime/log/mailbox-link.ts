@@ -31,11 +31,8 @@ const WORK_MS = 2;
 const FOR_EVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
 const REST_AFTER_MS = 100;
-/**
- * How often a blocked thread checks that the owner is still there, and turns between two reads of the clock.
- */
-const OWNER_POLL_MS = 100;
-const TURNS_PER_CLOCK = 32;
+/** How often a blocked thread checks whether the owner is still there. */
+const TURNS_PER_POLL = 32;
 
 export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
@@ -65,7 +62,6 @@ export class MailboxLink {
   #restTimer: Timer | undefined;
   #turnScheduled = false;
   #blockedTurns = 0;
-  #nextOwnerPollMs = 0;
   /** Whether this thread may acknowledge changes before they are durable. */
   acknowledgesEarly = false;
 
@@ -201,13 +197,7 @@ export class MailboxLink {
 
   /** Called in every turn of a blocked thread. */
   #hasLeft(): boolean {
-    if (
-      ++this.#blockedTurns % TURNS_PER_CLOCK === 0 &&
-      performance.now() >= this.#nextOwnerPollMs
-    ) {
-      this.#nextOwnerPollMs = performance.now() + OWNER_POLL_MS;
-      this.pollOwner();
-    }
+    if (++this.#blockedTurns % TURNS_PER_POLL === 0) this.pollOwner();
     return this.#left;
   }
 

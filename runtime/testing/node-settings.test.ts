@@ -55,8 +55,11 @@ const ENTER_DIRECTORY = `const fs = require('node:fs');
 const gone = fs.mkdtempSync(require('node:path').join(require('node:os').tmpdir(), 'gone-'));
 process.chdir(gone);`;
 
-settings('a log opens after the working directory was deleted', async () => {
-  assert.is(await opened([], '', `${ENTER_DIRECTORY} fs.rmdirSync(gone);`), 'works');
+settings('a log opens after the working directory was deleted or replaced', async () => {
+  const deleted = `${ENTER_DIRECTORY} process.cwd(); fs.rmdirSync(gone);`;
+  const replaced = `${deleted} fs.mkdirSync(gone); process.on('exit', () => fs.rmdirSync(gone));`;
+  const results = await Promise.all([opened([], '', deleted), opened([], '', replaced)]);
+  assert.equal(results, ['works', 'works']);
 });
 
 settings('its threads start, and start again, if that happens right after open()', async () => {

@@ -4,7 +4,12 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { attach, type OpenOptions, open, TangoError, type TangoHandle } from 'tangolog';
 
 export type Ending = 'exit' | 'throw' | 'return' | 'close';
-export type BlockingCall = 'setSync' | 'transactSync' | 'appendSync' | 'trimSync';
+export type BlockingCall =
+  | 'setSync'
+  | 'transactSync'
+  | 'appendSync'
+  | 'slowAppendSync'
+  | 'trimSync';
 export type EndingData =
   | { readonly options: OpenOptions }
   | { readonly handle: TangoHandle; readonly call: BlockingCall }
@@ -28,6 +33,10 @@ async function block(handle: TangoHandle, call: BlockingCall): Promise<void> {
     setSync: (i) => map.setSync(i % 100, i),
     transactSync: (i) => tango.transactSync(() => map.setSync(0, (map.get(0) ?? 0) + i + 1)),
     appendSync: () => tango.log.appendSync(new Uint8Array(8)),
+    slowAppendSync: () => {
+      for (const endMs = performance.now() + 5; performance.now() < endMs; );
+      tango.log.appendSync(new Uint8Array(8));
+    },
     trimSync: () => tango.log.trimSync(tango.log.appendSync(new Uint8Array(8))),
   };
   const codeOf = (error: unknown): string => TangoError.from(error).code;

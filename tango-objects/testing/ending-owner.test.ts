@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
+import { attach, open } from '../tango.ts';
 import type { BlockingCall, Ending, EndingData } from './ending-owner-worker.ts';
 
 const ENTRY = new URL(`./ending-owner-worker${extname(import.meta.url)}`, import.meta.url);
@@ -24,6 +25,8 @@ const CASES: readonly Case[] = [
   ['exit', 'transactSync', { isOnDisk: true }],
   ['return', 'transactSync', { link: 'mailbox' }],
   ['terminate', 'setSync', {}],
+  // These appends need no other thread, and would fit into the log for minutes.
+  ['terminate', 'slowAppendSync', {}],
   ['close', 'transactSync', { isOnDisk: true }],
 ];
 
@@ -74,6 +77,18 @@ endingOwner('ends a blocking call whenever the event loop of its thread last tur
     await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
     rmSync(directory, { recursive: true });
   }
+});
+
+endingOwner('aborts the signals of the locks that other threads hold', async () => {
+  const tango = await open({ logBytes: 2 ** 20 });
+  const other = await attach(tango.handle);
+  const [first, second] = [await other.lock('first'), await other.lock('second')];
+  const [{ signal }, unasked] = [await first.acquire(), await second.acquire()];
+  const aborted = once(signal, 'abort');
+  await tango.close();
+  await within(DEADLINE_MS, 'the abort', aborted);
+  assert.equal([signal.reason.code, unasked.signal.aborted], ['ERR_SESSION_EXPIRED', true]);
+  await other.close();
 });
 
 endingOwner.run();

@@ -83,6 +83,13 @@ export class OwnSession {
     this.isUsed = false;
   }
 
+  /** The log has ended without a close() in this thread: everything that the thread holds is lost. */
+  logEnded(): void {
+    if (this.#hasLeft) return;
+    this.leave();
+    this.#lose();
+  }
+
   /** Whether it is a session of this thread, present or past. */
   isOwn(session: SessionId): boolean {
     return incarnationOf(session) === this.incarnation;
@@ -230,7 +237,7 @@ export function numberOf(session: SessionId): number {
 
 function expiredError(): TangoError {
   const text =
-    "this thread's locks and ephemeral nodes are lost: " +
-    'its event loop was blocked, or its process cut off from the cluster, for longer than sessionTimeoutMs';
+    "this thread's locks and ephemeral nodes are lost: the log has ended, or the thread's event loop was " +
+    'blocked, or its process cut off from the cluster, for longer than sessionTimeoutMs';
   return new TangoError('ERR_SESSION_EXPIRED', text);
 }

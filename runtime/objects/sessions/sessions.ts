@@ -111,6 +111,7 @@ export class Sessions {
   /** The log has ended without a close() in this thread. Holders abort their work. */
   logEnded(): void {
     for (const holder of this.#holders) holder.leave?.();
+    this.own.logEnded();
   }
 
   unwatch(holder: unknown): void {
