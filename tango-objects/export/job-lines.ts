@@ -11,7 +11,7 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkFields, countOf, type Fields, LineError, linesOf, timeOf } from './class-lines.ts';
 
 const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs', 'delayMs'];
-const PROGRESS = ['plannedAt', 'attempt', 'error', 'failed', 'isolated', 'next'];
+const PROGRESS = ['plannedAt', 'attempt', 'error', 'interrupted', 'failed', 'isolated', 'next'];
 
 export const jobLines = linesOf<TangoJobs>({
   type: TangoJobs,
@@ -26,17 +26,25 @@ export const jobLines = linesOf<TangoJobs>({
 });
 
 function fieldsOf(job: SavedJob<unknown>): Fields {
-  const { key, dueAt, plannedAt, attempt, error, isFailed, isIsolated } = job;
+  const { key, dueAt, plannedAt, attempt, error, isFailed: failed, isIsolated: isolated } = job;
+  // Only a change of the schedule depends on it.
+  const interrupted = job.wasReleased && job.terms.everyMs !== undefined;
   const next = job.next && successorFields(job.next);
-  const progress = { plannedAt, attempt, error, failed: isFailed, isolated: isIsolated, next };
-  const defaults = { plannedAt: dueAt, attempt: 0, failed: false, isolated: false };
+  const progress = { plannedAt, attempt, error, interrupted, failed, isolated, next };
+  const defaults = {
+    plannedAt: dueAt,
+    attempt: 0,
+    interrupted: false,
+    failed: false,
+    isolated: false,
+  };
   return { key, ...successorFields(job), ...withoutDefaults(progress, defaults) };
 }
 
-/** `delayMs` is part of the schedule of a repeating job. For any other job, `dueAt` says everything. */
+/** `isImmediate` is left out: an imported job is due by its `dueAt`. */
 function successorFields({ data, dueAt, terms }: SavedSuccessor<unknown>): Fields {
-  const delayMs = terms.everyMs === undefined ? undefined : terms.delayMs;
-  return { data, dueAt, ...withoutDefaults({ ...terms, delayMs }, { ...checkJob({}).terms }) };
+  const { isImmediate: _, ...options } = terms;
+  return { data, dueAt, ...withoutDefaults(options, { ...checkJob({}) }) };
 }
 
 function withoutDefaults(fields: Fields, defaults: Fields): Fields {
@@ -59,6 +67,7 @@ function jobOf(fields: Fields): SavedJob<unknown> {
     plannedAt: timeOf(fields, 'plannedAt', own.dueAt),
     attempt: countOf(fields, 'attempt', 0),
     error: error as string | undefined,
+    wasReleased: flagOf(fields, 'interrupted'),
     isFailed,
     isIsolated: flagOf(fields, 'isolated'),
     next,
@@ -73,11 +82,15 @@ function nextOf(key: string, next: unknown): SavedSuccessor<unknown> {
 
 function successorOf(key: string, fields: Fields): SavedSuccessor<unknown> {
   const options = Object.entries(fields).filter(([name]) => TERMS.includes(name));
-  const { terms } = checkJob({ key, ...Object.fromEntries(options) });
+  const { key: _, ...terms } = checkJob({ key, ...Object.fromEntries(options) });
   if (terms.delayMs !== undefined && terms.everyMs === undefined) {
     throw new LineError('"delayMs" needs "everyMs": the time of any other job is its "dueAt"');
   }
-  return { data: fields.data, terms, dueAt: timeOf(fields, 'dueAt') };
+  return {
+    data: fields.data,
+    terms: { ...terms, isImmediate: false },
+    dueAt: timeOf(fields, 'dueAt'),
+  };
 }
 
 function flagOf(fields: Fields, name: string): boolean {

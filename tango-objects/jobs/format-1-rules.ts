@@ -20,7 +20,7 @@ export function applyFormat1<T>(
 ): void {
   if (operation[0] === ADD) {
     const [, key, data, dueAt, priority, retries, backoffMs, everyMs] = operation;
-    const terms = { priority, retries, backoffMs, everyMs, delayMs: undefined };
+    const terms = { priority, retries, backoffMs, everyMs, delayMs: undefined, isImmediate: false };
     return add(table, key, { data: keep(data), terms, dueAt });
   }
   if (operation[0] === END_WORKER) {

@@ -13,6 +13,16 @@ export interface Next<T> {
   readonly dueAt: number;
 }
 
+/** The state of a job that is suspected of crashing its thread, and runs alone if it can. */
+export interface Isolation {
+  /** How many of its isolated attempts ended in a crash while other jobs ran in the thread. */
+  readonly sharedCrashes: number;
+  /** Its latest attempt started beside other jobs, because the thread did not become idle. */
+  readonly hasJoined: boolean;
+}
+
+export const NEW_ISOLATION: Isolation = { sharedCrashes: 0, hasJoined: false };
+
 export interface JobEntry<T> extends Next<T> {
   readonly key: string;
   /** The jobs of the object are numbered as they are added. */
@@ -28,8 +38,9 @@ export interface JobEntry<T> extends Next<T> {
   readonly error: string | undefined;
   /** Its place among the failed jobs; undefined: it is none. */
   readonly failure: number | undefined;
-  /** The job is suspected of crashing its thread, and runs without other jobs beside it. */
-  readonly isIsolated: boolean;
+  /** An attempt was interrupted and not counted, so the run has begun even if `attempt` is 0. */
+  readonly wasReleased: boolean;
+  readonly isolation: Isolation | undefined;
 }
 
 /** A job that was never taken. */
@@ -50,7 +61,8 @@ export function newJob<T>(
     next: undefined,
     error: undefined,
     failure: undefined,
-    isIsolated: false,
+    wasReleased: false,
+    isolation: undefined,
   };
 }
 
@@ -90,9 +102,9 @@ export class JobEntries<T> {
   set(job: JobEntry<T>): void {
     const isNew =
       job.attempt === 0 &&
-      !job.isIsolated &&
+      !job.wasReleased &&
       Object.is(job.plannedAt, job.dueAt) &&
-      (job.worker ?? job.next ?? job.error ?? job.failure) === undefined;
+      (job.worker ?? job.next ?? job.error ?? job.failure ?? job.isolation) === undefined;
     const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(job.terms) : undefined;
     if (index === undefined) this.#rows.set(job.key, job, WHOLE);
     else this.#rows.set(job.key, job.data, job.number * TERMS_MAX + index, job.dueAt);
@@ -118,8 +130,8 @@ export class JobEntries<T> {
   #indexOf(terms: JobTerms): number | undefined {
     const all = this.#terms;
     if (all.length > 0 && isSame(all[this.#lastIndex], terms)) return this.#lastIndex;
-    const { priority, retries, backoffMs, everyMs, delayMs } = terms;
-    const name = `${priority} ${retries} ${backoffMs} ${everyMs} ${delayMs}`;
+    const { priority, retries, backoffMs, everyMs, delayMs, isImmediate } = terms;
+    const name = `${priority} ${retries} ${backoffMs} ${everyMs} ${delayMs} ${isImmediate}`;
     if (!this.#indexes.has(name) && all.length < TERMS_MAX)
       this.#indexes.set(name, all.push(terms) - 1);
     this.#lastIndex = this.#indexes.get(name) ?? 0;
@@ -134,6 +146,7 @@ function isSame(one: JobTerms, other: JobTerms): boolean {
     Object.is(one.retries, other.retries) &&
     Object.is(one.backoffMs, other.backoffMs) &&
     Object.is(one.delayMs, other.delayMs) &&
+    one.isImmediate === other.isImmediate &&
     one.everyMs === other.everyMs
   );
 }

@@ -26,6 +26,7 @@ export const FLAG_THREADS = 14;
 export const STOP_THREADS = 15;
 export const LEAVE = 16;
 export const RECOVER = 17;
+export const UNFLAG_THREADS = 18;
 
 /** The maximum length of each operation, including its code. A longer operation is unknown. */
 export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> = {
@@ -38,7 +39,7 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [END_WORKER]: 4,
   [PAUSE]: 3,
   [SUBMIT]: 9,
-  [TAKE_ISOLATED]: 3,
+  [TAKE_ISOLATED]: 4,
   [COMPLETE]: 6,
   [REJECT]: 7,
   [RELEASE]: 6,
@@ -47,13 +48,14 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [STOP_THREADS]: 3,
   [LEAVE]: 3,
   [RECOVER]: 4,
+  [UNFLAG_THREADS]: 3,
 };
 
 const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 
 /** Bits that record what the log knows about a thread, until its end is recorded. */
 export const ThreadFlag = {
-  /** It has run several jobs at once, so a crash cannot be attributed to one job. */
+  /** It has run several jobs at once, so a crash cannot be attributed to one job. See take() for the reset. */
   CONCURRENT: 1,
   /** It is about to be ended on purpose, so its end costs no attempt. */
   ENDING: 2,
@@ -61,9 +63,11 @@ export const ThreadFlag = {
   STOPPED: 4,
   /** It is exiting with running jobs, so a shutdown that follows does not refund their attempts. */
   CRASHED: 8,
+  /** Like ENDING, for a migration. Removed if the migration fails. */
+  MIGRATING: 16,
 } as const;
 export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];
-const ALL_FLAGS = 15;
+const ALL_FLAGS = 31;
 
 /** The options that stay with a job. */
 export interface JobTerms {
@@ -72,11 +76,10 @@ export interface JobTerms {
   readonly backoffMs: number;
   /** undefined: the job does not repeat. */
   readonly everyMs: number | undefined;
-  /**
-   * For a repeating job, the delay that its schedule began with. For any other job, 0 if it had no delay.
-   * Otherwise undefined, as for every job that was stored in format 1.
-   */
+  /** The delay before the first run of a repeating job. Undefined for other jobs, and in format 1. */
   readonly delayMs: number | undefined;
+  /** The job does not repeat and was added without a delay, so it is due whatever the clock shows. */
+  readonly isImmediate: boolean;
 }
 
 /** Identifies one attempt. A released attempt keeps its number, so the worker is part of the identity. */
@@ -113,7 +116,8 @@ export type LateError<T> = readonly [
 /** A thread is named by its incarnation. */
 export type Operation<T> =
   | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Options]
-  | readonly [typeof TAKE | typeof TAKE_ISOLATED, worker: SessionId, now: number]
+  | readonly [typeof TAKE, worker: SessionId, now: number]
+  | readonly [typeof TAKE_ISOLATED, worker: SessionId, now: number, hasJoined: boolean]
   | readonly [typeof FINISH, ...run: Format1Run, now: number]
   | readonly [typeof FAIL, ...run: Format1Run, now: number, error: string]
   | readonly [typeof GIVE_BACK, ...run: Format1Run]
@@ -124,7 +128,11 @@ export type Operation<T> =
   | readonly [typeof COMPLETE | typeof RELEASE, ...run: Run, now: number]
   | readonly [typeof REJECT, ...run: Run, now: number, error: string]
   | LateError<T>
-  | readonly [typeof FLAG_THREADS, threads: readonly number[], flag: ThreadFlag]
+  | readonly [
+      typeof FLAG_THREADS | typeof UNFLAG_THREADS,
+      threads: readonly number[],
+      flag: ThreadFlag,
+    ]
   | readonly [typeof STOP_THREADS, threads: readonly number[], now: number]
   | readonly [typeof LEAVE, thread: number, now: number]
   | readonly [typeof RECOVER, thread: number, now: number, keys: readonly string[]];
@@ -172,6 +180,7 @@ export function describeJobs(change: unknown): JobChange {
     case PAUSE:
       return { pause: true };
     case FLAG_THREADS:
+    case UNFLAG_THREADS:
       return { threads: change[1] };
     case STOP_THREADS:
       return { stop: change[1] };
@@ -184,7 +193,7 @@ export function describeJobs(change: unknown): JobChange {
 export function checkOperation(operation: unknown): asserts operation is Operation<unknown> {
   OPERATIONS.check(operation);
   const [code, , flags] = operation as Operation<unknown>;
-  if (code === FLAG_THREADS) checkFlags('operation', flags);
+  if (code === FLAG_THREADS || code === UNFLAG_THREADS) checkFlags('operation', flags);
 }
 
 /** Throws ERR_UNSUPPORTED unless `flags` is a combination of known thread flags. */

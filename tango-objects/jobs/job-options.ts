@@ -1,6 +1,5 @@
 /** What `add`, `work` and `drain` accept. */
 import { checkInteger, checkKeys, invalid } from '../../runtime/log/arguments.ts';
-import type { JobTerms } from './job-operation.ts';
 
 export interface JobOptions {
   /** One job waits per key; by default the job gets a key of its own. */
@@ -22,14 +21,18 @@ const PRIORITY_MAX = 1000;
 const RETRIES_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1024;
 
-/** Checked options. `terms.delayMs` is the caller's value, without a default. */
-export interface AskedJob {
+/** JobOptions after validation, with the defaults that do not depend on other options. */
+export interface CheckedOptions {
   readonly key: string | undefined;
-  readonly terms: JobTerms;
+  readonly delayMs: number | undefined;
+  readonly priority: number;
+  readonly retries: number;
+  readonly backoffMs: number;
+  readonly everyMs: number | undefined;
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */
-export function checkJob(options: JobOptions): AskedJob {
+export function checkJob(options: JobOptions): CheckedOptions {
   checkKeys('add', options, NAMES);
   const { key, everyMs, delayMs, priority = 0, retries = 10, backoffMs = 1000 } = options;
   if (key !== undefined) checkKey(key);
@@ -41,7 +44,7 @@ export function checkJob(options: JobOptions): AskedJob {
   checkMs('backoffMs', backoffMs);
   checkInteger('priority', priority, -PRIORITY_MAX, PRIORITY_MAX);
   checkInteger('retries', retries, 0, RETRIES_MAX);
-  return { key, terms: { priority, retries, backoffMs, everyMs, delayMs } };
+  return { key, priority, retries, backoffMs, everyMs, delayMs };
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */

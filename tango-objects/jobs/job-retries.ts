@@ -19,7 +19,7 @@ export function codeOf(error: unknown): string | undefined {
   return error instanceof TangoError ? error.code : undefined;
 }
 
-/** False for an error that may pass, such as a full log or an unreachable cluster. */
+/** False for a transient error, such as a full log or an unreachable cluster. */
 export function isPermanent(error: unknown): boolean {
   return !(error instanceof TangoError) || PERMANENT.has(error.code);
 }

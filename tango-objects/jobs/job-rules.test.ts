@@ -7,7 +7,6 @@ import {
   COMPLETE,
   describeJobs,
   FLAG_THREADS,
-  type JobTerms,
   LATE_ERROR,
   LEAVE,
   OPERATION_LENGTHS,
@@ -21,8 +20,9 @@ import {
   TAKE,
   TAKE_ISOLATED,
   ThreadFlag,
+  UNFLAG_THREADS,
 } from './job-operation.ts';
-import { checkJob, type JobOptions } from './job-options.ts';
+import { type CheckedOptions, checkJob, type JobOptions } from './job-options.ts';
 import { applyOperation, runOf, THREAD_ENDED } from './job-rules.ts';
 import { JobTable } from './job-table.ts';
 
@@ -33,8 +33,8 @@ const [ANNE, BERT, REMOTE] = [1, 2, 2 ** 16 + 1];
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 
-function termsOf(terms: Partial<JobTerms> = {}): JobTerms {
-  return { ...checkJob({ retries: 2, backoffMs: 100 }).terms, ...terms };
+function termsOf(options: JobOptions = {}): CheckedOptions {
+  return checkJob({ key: 'any', retries: 2, backoffMs: 100, ...options });
 }
 
 /** A table with one method for each operation. */
@@ -44,17 +44,25 @@ class Jobs<T> extends JobTable<T> {
   }
 
   submit(key: string, data: T, now: number, options: JobOptions = {}): void {
-    const { delayMs, priority, retries, backoffMs, everyMs } = termsOf(options as JobTerms);
+    const { delayMs, priority, retries, backoffMs, everyMs } = termsOf(options);
     this.apply([SUBMIT, key, data, now, delayMs, priority, retries, backoffMs, everyMs]);
   }
 
   /** Adds a job at time 0. */
-  add(key: string, data: T, terms: JobTerms, dueAt: number): void {
+  add(key: string, data: T, terms: JobOptions, dueAt: number): void {
     this.submit(key, data, 0, { ...terms, delayMs: dueAt });
   }
 
-  take(thread: number, now: number, code: 1 | 9 = TAKE): JobEntry<T> | undefined {
-    return this.apply([code, firstSessionOf(thread), now]) as JobEntry<T> | undefined;
+  take(
+    thread: number,
+    now: number,
+    code: 1 | 9 = TAKE,
+    hasJoined = false,
+  ): JobEntry<T> | undefined {
+    const worker = firstSessionOf(thread);
+    return this.apply(code === TAKE ? [code, worker, now] : [code, worker, now, hasJoined]) as
+      | JobEntry<T>
+      | undefined;
   }
 
   finish(run: Run, now: number): unknown {
@@ -293,11 +301,11 @@ table(`thousands of jobs stay in order, and trials leave no trace, SEED=${SEED}`
       .sort(
         (a, b) => b.terms.priority - a.terms.priority || a.dueAt - b.dueAt || a.number - b.number,
       )
-      .sort((a, b) => Number(b.isIsolated) - Number(a.isIsolated));
+      .sort((a, b) => Number(!a.isolation) - Number(!b.isolation));
     assert.ok(keysOf(jobs, 'waiting').join() === waiting.map(({ key }) => key).join(), 'the order');
     assert.is(jobs.waiting, waiting.length);
     assert.is(jobs.firstDue(), Math.min(...waiting.map(({ dueAt }) => dueAt)));
-    const next = waiting.find(({ dueAt, isIsolated }) => dueAt <= 5 && !isIsolated);
+    const next = waiting.find(({ dueAt, isolation }) => dueAt <= 5 && !isolation);
     assert.is(jobs.next(firstSessionOf(ANNE), 5, false), next?.key);
   }
 });
@@ -394,6 +402,58 @@ table('the last job of a thread that is recovered in batches was not alone', () 
   assert.ok(jobs.finish(first, 0));
 });
 
+/** Jobs without retries that one crash has isolated. */
+function isolatedJobs(...keys: string[]): Jobs<number> {
+  const jobs = new Jobs<number>();
+  for (const key of keys) jobs.submit(key, 1, 0, { retries: 0 });
+  for (const _ of keys) taken(jobs, 0);
+  jobs.end(ANNE, 0);
+  return jobs;
+}
+
+function restored<T>(jobs: Jobs<T>): Jobs<T> {
+  const copy = new Jobs<T>();
+  for (const state of structuredClone([...jobs.states()])) copy.restore(state);
+  return copy;
+}
+
+table('a job that never finds an idle thread fails at last, and the long job does not', () => {
+  let jobs = isolatedJobs('long', 'poison');
+  let crashes = 0;
+  for (; jobs.failed === 0 && crashes < 20; crashes++) {
+    for (const hasJoined of [false, true]) jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
+    jobs = restored(jobs);
+    jobs.end(ANNE, 0);
+  }
+  assert.equal([crashes, keysOf(jobs, 'failed'), jobs.get('long')?.attempt], [5, ['poison'], 0]);
+});
+
+table('a crash counts against an isolated job only if it has been alone since its take', () => {
+  const jobs = isolatedJobs('a', 'b');
+  const flag = (): unknown => jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.CONCURRENT]);
+  for (const hasJoined of [true, false]) {
+    // The job of another object started before this job, or after it.
+    if (hasJoined) flag();
+    jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
+    if (!hasJoined) flag();
+    jobs.end(ANNE, 0);
+    assert.is(jobs.failed, 0);
+  }
+  flag();
+  jobs.take(ANNE, 0, TAKE_ISOLATED);
+  jobs.end(ANNE, 0);
+  assert.equal(keysOf(jobs, 'failed'), ['a']);
+});
+
+table('a failed migration leaves the flag of a drain', () => {
+  const jobs = new Jobs<number>();
+  jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.ENDING]);
+  for (const code of [FLAG_THREADS, UNFLAG_THREADS] as const) {
+    jobs.apply([code, [ANNE, BERT], ThreadFlag.MIGRATING]);
+  }
+  assert.equal([[...jobs.flaggedThreads()], jobs.hasFlag(ANNE, ThreadFlag.ENDING)], [[ANNE], true]);
+});
+
 table('a job that throws is no longer isolated', () => {
   const jobs = new Jobs<number>();
   jobs.submit('a', 1, 0, { retries: 5 });
@@ -401,7 +461,7 @@ table('a job that throws is no longer isolated', () => {
     taken(jobs, now);
     jobs.end(ANNE, now);
   }
-  assert.ok(jobs.get('a')?.isIsolated);
+  assert.ok(jobs.get('a')?.isolation);
   jobs.fail(runOf(taken(jobs, DAY)), DAY, 'no');
   assert.is(jobs.take(ANNE, 2 * DAY)?.attempt, 4);
 });
@@ -425,6 +485,16 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
     assert.is(retry.data, 'today');
     jobs.finish(runOf(retry), HOUR);
     assert.equal([jobs.get('a')?.data, jobs.firstDue()], ['tomorrow again', DAY]);
+  });
+
+  table(`a changed schedule first completes the run that has begun, after ${name}`, () => {
+    const before = new Jobs<string>();
+    before.submit('a', 'old', 0, { everyMs: 2 * DAY, delayMs: 0 });
+    interrupt(before, runOf(taken(before, 0)));
+    const jobs = restored(before);
+    jobs.submit('a', 'new', 20, { everyMs: DAY });
+    jobs.finish(runOf(taken(jobs, HOUR, BERT)), HOUR);
+    assert.is(jobs.firstDue(), DAY + 20);
   });
 
   table(`a repeating job that was added again is retried once, after ${name}`, () => {
@@ -550,7 +620,7 @@ table('an unknown operation is refused, by apply and by feeds', () => {
     [[99, 'a', 1, 1], 'operation=99'],
     [['length'], 'operation=string'],
     [{ add: 'a' }, 'operation=object'],
-    [[FLAG_THREADS, [1], 16], 'threadFlags=16'],
+    [[FLAG_THREADS, [1], 32], 'threadFlags=32'],
     ...Object.entries(OPERATION_LENGTHS).map(([code, length]): [unknown, string] => {
       return [[Number(code), ...Array(length).fill(0)], `operation=${code}`];
     }),
@@ -570,7 +640,7 @@ table('an unknown part of a checkpoint is refused', () => {
     [1, 1, 5],
     { limits: [] },
     { flags: [1, 1], limits: [] },
-    { flags: [1, 16] },
+    { flags: [1, 32] },
     [...job, [...own, 0, 'group']],
     [...job, own, [...own, 'group']],
     [...job, own, undefined, 'paused'],

@@ -6,10 +6,11 @@
  *               │   └───release───┘   │ reject, or its thread crashes
  *               └───── backoff ───────┴──▶ failed, once its retries are used up
  */
-import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
+import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { keep } from '../kept-value.ts';
 import { applyFormat1 } from './format-1-rules.ts';
-import type { JobEntry } from './job-entry.ts';
+import { type JobEntry, NEW_ISOLATION } from './job-entry.ts';
+import { retriesLeftOf } from './job-failure.ts';
 import {
   COMPLETE,
   checkOperation,
@@ -30,6 +31,7 @@ import {
   TAKE,
   TAKE_ISOLATED,
   ThreadFlag,
+  UNFLAG_THREADS,
 } from './job-operation.ts';
 import {
   backoffOf,
@@ -42,12 +44,13 @@ import {
 import type { JobTable } from './job-table.ts';
 
 export const THREAD_ENDED = 'the thread that ran it has ended';
+/** An isolated job that finds no idle thread fails at this many shared crashes. */
+const SHARED_CRASHES_MAX = 5;
 
 /** An attempt that ended because its thread crashed. */
 export interface CrashedAttempt<T> {
   readonly job: JobEntry<T>;
-  /** False if the attempt used up no retry. */
-  readonly isCounted: boolean;
+  readonly retriesLeft: number;
 }
 
 /**
@@ -62,14 +65,14 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
   switch (operation[0]) {
     case TAKE:
     case TAKE_ISOLATED:
-      return take(table, operation[1], operation[2], operation[0] === TAKE_ISOLATED);
+      return take(table, operation);
     case COMPLETE:
     case REJECT:
     case RELEASE: {
       const job = table.runningJob(runIn(operation));
       if (job === undefined) return false;
       if (operation[0] === REJECT) {
-        fail(table, { ...job, error: operation[6], isIsolated: false }, operation[5]);
+        fail(table, { ...job, error: operation[6], isolation: undefined }, operation[5]);
       } else if (operation[0] === RELEASE) release(table, job, operation[5]);
       else complete(table, job, operation[5]);
       return true;
@@ -86,6 +89,9 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
       return void table.pause(operation[1], operation[2]);
     case FLAG_THREADS:
       return void table.addFlag(operation[1], operation[2]);
+    case UNFLAG_THREADS:
+      for (const thread of operation[1]) table.clearFlags(thread, operation[2]);
+      return undefined;
     case STOP_THREADS:
       return void stop(table, operation[1], operation[2]);
     case LEAVE:
@@ -131,19 +137,25 @@ function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
   if (job === undefined) table.set(table.create(key, added));
   else if (job.worker !== undefined) table.set(withSuccessor(job, added));
   else if (job.next !== undefined) table.set(mergeSuccessor(withSuccessor(job, added), now));
-  else table.set(replaced(job, added, now, job.attempt > 0));
+  else table.set(replaced(job, added, now, job.attempt > 0 || job.wasReleased));
 }
 
 function take<T>(
   table: JobTable<T>,
-  worker: SessionId,
-  now: number,
-  isIsolated: boolean,
+  operation: Extract<Operation<T>, { readonly 0: typeof TAKE | typeof TAKE_ISOLATED }>,
 ): JobEntry<T> | undefined {
-  const key = table.next(worker, now, isIsolated);
+  const worker = operation[1];
+  const key = table.next(worker, operation[2], operation[0] === TAKE_ISOLATED);
   if (key === undefined) return undefined;
   const job = table.get(key)!;
-  const taken = { ...job, worker, attempt: job.attempt + 1 };
+  let { isolation } = job;
+  if (operation[0] === TAKE_ISOLATED) {
+    const [thread, hasJoined] = [incarnationOf(worker), operation[3]];
+    isolation = { ...isolation!, hasJoined };
+    // The thread is idle. It sets the flag again before another job starts beside this job.
+    if (!hasJoined && !table.runsIsolated(thread)) table.clearFlags(thread, ThreadFlag.CONCURRENT);
+  }
+  const taken = { ...job, worker, attempt: job.attempt + 1, isolation };
   table.set(taken);
   return taken;
 }
@@ -154,23 +166,26 @@ function complete<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   else table.set(table.create(job.key, next));
 }
 
-/** `job` already has the error of the attempt. A key has one job, so a following job inherits the error. */
+/** `job` already has the error of the attempt. */
 function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  if (job.attempt <= job.terms.retries) {
-    return requeue(table, { ...job, dueAt: now + backoffOf(job) }, now);
-  }
+  if (job.attempt > job.terms.retries) failForGood(table, job, now);
+  else requeue(table, { ...job, dueAt: now + backoffOf(job) }, now);
+}
+
+/** A key has one job, so a following job inherits the error. */
+function failForGood<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   const next = following(job, now);
   if (next === undefined) {
-    table.setFailed({ ...job, isIsolated: false });
+    table.setFailed({ ...job, isolation: undefined });
     return table.limitFailed();
   }
-  const isIsolated = job.isIsolated && next.terms.everyMs !== undefined;
-  table.set({ ...table.create(job.key, next), error: job.error, isIsolated });
+  const isolation = next.terms.everyMs === undefined ? undefined : job.isolation;
+  table.set({ ...table.create(job.key, next), error: job.error, isolation });
 }
 
 /** The attempt does not count. */
 function release<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
-  requeue(table, { ...job, attempt: job.attempt - 1 }, now);
+  requeue(table, { ...job, attempt: job.attempt - 1, wasReleased: true }, now);
 }
 
 function requeue<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
@@ -199,31 +214,43 @@ function recover<T>(
   // As a flag, so that it also holds for the last of several batches.
   if (length > 1) table.addFlag([thread], ThreadFlag.CONCURRENT);
   const wasAlone = !table.hasFlag(thread, ThreadFlag.CONCURRENT);
+  const wasOrderly =
+    table.hasFlag(thread, ThreadFlag.ENDING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
   const crashed: CrashedAttempt<T>[] = [];
   for (const key of keys) {
     const job = table.get(key);
     if (job?.worker === undefined || incarnationOf(job.worker) !== thread) continue;
-    if (table.hasFlag(thread, ThreadFlag.ENDING)) release(table, job, now);
-    else crashed.push({ job, isCounted: crash(table, job, now, wasAlone) });
+    if (wasOrderly) release(table, job, now);
+    else crashed.push({ job, retriesLeft: crash(table, job, now, wasAlone) });
   }
   if (table.keysOf(thread).length === 0) table.clearFlags(thread);
   return crashed;
 }
 
 /**
- * Returns whether the attempt counts. Most crashes are not caused by a job, so the first crash is an ordinary
- * failure, and the jobs are retried side by side. After a second crash in a row, a job is isolated. A job
- * that was not alone loses at most one retry, and never its last attempt: it is isolated instead.
+ * Returns how many retries the job has left. Most crashes are not caused by a job, so the first crash is an
+ * ordinary failure, and the jobs are retried side by side. After a second crash in a row, a job is isolated.
+ * A job that was not alone loses at most one retry, and not its last attempt: it is isolated instead.
+ *
+ * A job that crashes every thread still fails. If it starts in an idle thread, it holds off other jobs for
+ * longer after each shared crash, until it crashes alone. Otherwise it reaches SHARED_CRASHES_MAX.
  */
-function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean): boolean {
-  const isRepeated = job.error === THREAD_ENDED;
-  const hasRetry = job.attempt <= job.terms.retries;
-  const isCounted = wasAlone || job.isIsolated || (hasRetry && !isRepeated);
-  const isIsolated = job.isIsolated || isRepeated || !isCounted;
-  const crashed = { ...job, error: THREAD_ENDED, isIsolated };
-  if (isCounted) fail(table, crashed, now);
-  else release(table, crashed, now);
-  return isCounted;
+function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: boolean): number {
+  const retriesLeft = retriesLeftOf(job);
+  const isFirst = job.isolation === undefined && job.error !== THREAD_ENDED;
+  const crashed = { ...job, error: THREAD_ENDED };
+  if (wasAlone || (isFirst && retriesLeft > 0)) {
+    const isolation = isFirst ? undefined : (job.isolation ?? NEW_ISOLATION);
+    fail(table, { ...crashed, isolation }, now);
+    return retriesLeft;
+  }
+  const sharedCrashes = job.isolation === undefined ? 0 : job.isolation.sharedCrashes + 1;
+  if (job.isolation?.hasJoined && sharedCrashes >= SHARED_CRASHES_MAX) {
+    failForGood(table, crashed, now);
+    return 0;
+  }
+  release(table, { ...crashed, isolation: { sharedCrashes, hasJoined: false } }, now);
+  return retriesLeft + 1;
 }
 
 /** The job has finished, so it is never retried. Its error goes to the job that has its key now, if any. */
@@ -231,7 +258,14 @@ function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const [, key, data, attempt, dueAt, error] = operation;
   const current = table.get(key);
   if (current !== undefined) return table.set({ ...current, error });
-  const terms = { priority: 0, retries: 0, backoffMs: 0, everyMs: undefined, delayMs: undefined };
+  const terms = {
+    priority: 0,
+    retries: 0,
+    backoffMs: 0,
+    everyMs: undefined,
+    delayMs: undefined,
+    isImmediate: false,
+  };
   table.setFailed({ ...table.create(key, { data: keep(data), terms, dueAt }), attempt, error });
   table.limitFailed();
 }

@@ -17,8 +17,10 @@ export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefi
     // Omitting the delay does not change the schedule.
     const before = (current?.next ?? current)?.terms;
     delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
-  } else if (!given) delayMs = 0;
-  return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs, delayMs } };
+  }
+  const isImmediate = everyMs === undefined && !given;
+  const terms = { priority, retries, backoffMs, everyMs, delayMs, isImmediate };
+  return { data: keep(data), dueAt, terms };
 }
 
 /** The job with `added` as its successor. A job has one successor, so an earlier successor is replaced. */

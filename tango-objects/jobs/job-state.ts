@@ -4,9 +4,11 @@
  *
  *   counters   [added, failures, first paused thread, last paused thread, …]
  *   flags?     { flags: [thread, its flags, …] }
- *   job        [key, number, attempt, worker, error, failure, own, next, isolated?]
+ *   job        [key, number, attempt, worker, error, failure, own, next, wasReleased?, sharedCrashes?, hasJoined?]
  *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
  *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
+ *
+ * Only an isolated job has `sharedCrashes` and `hasJoined`. `isImmediate` is stored as a `delayMs` of 0.
  */
 import { contentOf, keep } from '../kept-value.ts';
 import { type JobEntry, type Next, newJob } from './job-entry.ts';
@@ -23,7 +25,7 @@ export type DecodedState<T> =
   | { readonly flags: ReadonlyMap<number, number> }
   | { readonly job: JobEntry<T> };
 
-export const JOB_LENGTH_MAX = 9;
+export const JOB_LENGTH_MAX = 11;
 /** How many elements `own` and `next` have in common at their start. */
 export const COMMON_LENGTH = 6;
 
@@ -35,10 +37,11 @@ export function* encodeStates<T>(
   yield [added, failures, ...[...paused].flat()];
   if (flags.size > 0) yield { flags: [...flags].flat() };
   for (const job of jobs) {
-    const { key, number, attempt, worker, next, error, failure } = job;
+    const { key, number, attempt, worker, next, error, failure, wasReleased, isolation } = job;
     const own = encodeNext(job, job.plannedAt);
     const state = [key, number, attempt, worker, error, failure, own, next && encodeNext(next)];
-    yield job.isIsolated ? [...state, true] : state;
+    if (isolation === undefined) yield wasReleased ? [...state, true] : state;
+    else yield [...state, wasReleased, isolation.sharedCrashes, isolation.hasJoined];
   }
 }
 
@@ -53,7 +56,8 @@ export function decodeState<T>(state: unknown): DecodedState<T> {
 }
 
 function encodeNext<T>({ data, terms, dueAt }: Next<T>, plannedAt?: number): unknown[] {
-  const { priority, retries, backoffMs, everyMs, delayMs } = terms;
+  const { priority, retries, backoffMs, everyMs } = terms;
+  const delayMs = terms.isImmediate ? 0 : terms.delayMs;
   const list: unknown[] = [contentOf(data), dueAt, priority, retries, backoffMs, everyMs];
   if (plannedAt !== undefined) list.push(plannedAt);
   if (delayMs !== undefined) list.push(delayMs);
@@ -62,9 +66,11 @@ function encodeNext<T>({ data, terms, dueAt }: Next<T>, plannedAt?: number): unk
 
 function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
   checkList('job', state, JOB_LENGTH_MAX);
-  const [key, number, attempt, worker, error, failure, own, next, isolated] = state as never[];
-  if (isolated !== undefined && isolated !== true) {
-    throw unknownData('state', `isolated=${typeof isolated}`);
+  const [key, number, attempt, worker, error, failure, own, next, ...marks] = state as never[];
+  const [wasReleased = false, sharedCrashes, hasJoined] = marks;
+  const types = marks.map((mark) => typeof mark).join();
+  if (!['', 'boolean', 'boolean,number,boolean'].includes(types)) {
+    throw unknownData('state', `marks=${types}`);
   }
   return {
     ...newJob(key, number, decodeNext<T>(own, COMMON_LENGTH + 1)),
@@ -74,7 +80,8 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
     error,
     failure,
     next: next === undefined ? undefined : decodeNext<T>(next, COMMON_LENGTH),
-    isIsolated: isolated === true,
+    wasReleased,
+    isolation: sharedCrashes === undefined ? undefined : { sharedCrashes, hasJoined },
   };
 }
 
@@ -82,8 +89,10 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
 function decodeNext<T>(list: readonly unknown[], delayIndex: number): Next<T> {
   checkList('options', list, delayIndex + 1);
   const [data, dueAt, priority, retries, backoffMs, everyMs] = list as [T, ...number[]];
-  const delayMs = list[delayIndex] as number | undefined;
-  return { data: keep(data), dueAt, terms: { priority, retries, backoffMs, everyMs, delayMs } };
+  const isImmediate = everyMs === undefined && list[delayIndex] === 0;
+  const delayMs = isImmediate ? undefined : (list[delayIndex] as number | undefined);
+  const terms = { priority, retries, backoffMs, everyMs, delayMs, isImmediate };
+  return { data: keep(data), dueAt, terms };
 }
 
 function decodeFlags(state: unknown): Map<number, number> {

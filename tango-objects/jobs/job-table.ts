@@ -120,6 +120,10 @@ export class JobTable<T> {
     return own.flatMap((worker) => [...this.#running.get(worker)!]).sort();
   }
 
+  runsIsolated(thread: number): boolean {
+    return [...this.#runningIsolated.values()].includes(thread);
+  }
+
   pause(first: number, last: number): void {
     const others = [...this.#paused].filter(([one]) => one !== first);
     this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
@@ -139,10 +143,14 @@ export class JobTable<T> {
     this.#flags = new Map([...flags].slice(-FLAGGED_MAX));
   }
 
-  clearFlags(thread: number): void {
-    if (this.#flags.has(thread)) {
-      this.#flags = new Map([...this.#flags].filter(([other]) => other !== thread));
-    }
+  /** Removes these flags, by default all. */
+  clearFlags(thread: number, mask = ~0): void {
+    if (!this.#flags.has(thread)) return;
+    const flags = new Map(this.#flags);
+    const rest = flags.get(thread)! & ~mask;
+    if (rest === 0) flags.delete(thread);
+    else flags.set(thread, rest);
+    this.#flags = flags;
   }
 
   /** A job with the next number, which is not in the table until it is set. */
@@ -220,18 +228,17 @@ export class JobTable<T> {
   }
 
   /** A job without a delay is due whatever the clock shows, so a clock that is set back cannot stall it. */
-  #queueOf({ isIsolated, attempt, terms }: JobEntry<T>): JobQueue {
-    if (isIsolated) return this.#isolated;
-    const isImmediate = attempt === 0 && terms.delayMs === 0 && terms.everyMs === undefined;
-    return isImmediate ? this.#immediate : this.#scheduled;
+  #queueOf({ isolation, attempt, terms }: JobEntry<T>): JobQueue {
+    if (isolation !== undefined) return this.#isolated;
+    return attempt === 0 && terms.isImmediate ? this.#immediate : this.#scheduled;
   }
 
-  /** A process runs one isolated job at a time, because a job may crash the whole process. */
+  /** One thread of a process runs isolated jobs at a time, because a job may crash the whole process. */
   #mayTake(thread: number, isIsolated: boolean): boolean {
     if (isIsolated) {
       if (this.#isolated.size === 0) return false;
       for (const other of this.#runningIsolated.values()) {
-        if (isSameProcess(thread, other)) return false;
+        if (other !== thread && isSameProcess(thread, other)) return false;
       }
     }
     for (const [first, last] of this.#paused) if (thread >= first && thread <= last) return false;
@@ -250,7 +257,7 @@ export class JobTable<T> {
       const keys = running.get(before.worker)!;
       keys.delete(key);
       if (keys.size === 0) running.delete(before.worker);
-      if (before.isIsolated) this.#runningIsolated.delete(key);
+      if (before.isolation !== undefined) this.#runningIsolated.delete(key);
     } else if (before?.failure !== undefined) this.#failed.delete(before.failure);
     else if (before !== undefined) this.#queueOf(before).delete(before);
     if (job === undefined) return this.#jobs.delete(key);
@@ -258,7 +265,7 @@ export class JobTable<T> {
     const { worker, failure } = job;
     if (worker !== undefined) {
       running.set(worker, (running.get(worker) ?? new Set<string>()).add(key));
-      if (job.isIsolated) this.#runningIsolated.set(key, incarnationOf(worker));
+      if (job.isolation !== undefined) this.#runningIsolated.set(key, incarnationOf(worker));
     } else if (failure !== undefined) this.#failed.set(failure, key, 0);
     else this.#queueOf(job).add(job);
   }

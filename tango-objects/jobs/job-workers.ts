@@ -15,8 +15,8 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** What the loops need from their TangoJobs. */
 export interface JobSource {
-  /** When the next job of that kind is due for this thread; Infinity if there is none. */
-  dueAt(kind: TakeKind): number;
+  /** When the next isolated, or ordinary, job is due for this thread; Infinity if there is none. */
+  dueAt(isIsolated: boolean): number;
   /** Resolves once `isDone` returns true. It is called after each change, and many times a second anyway. */
   until(isDone: () => boolean, signal: AbortSignal): Promise<unknown>;
 }
@@ -70,7 +70,7 @@ export class JobWorkers<T> {
     this.#jobs.checkOpen();
     const source = this.#source;
     const now = Date.now();
-    return chooseTake(this, source.dueAt('ordinary') <= now, source.dueAt('isolated') <= now);
+    return chooseTake(this, source.dueAt(false) <= now, source.dueAt(true) <= now);
   }
 
   /**
@@ -78,9 +78,8 @@ export class JobWorkers<T> {
    * timer only makes a job start on time between two checks.
    */
   async #wait(signal: AbortSignal): Promise<void> {
-    const dueAt = this.#source.dueAt('ordinary');
-    const isDone = (): boolean =>
-      this.#choose() !== undefined || this.#source.dueAt('ordinary') < dueAt;
+    const dueAt = this.#source.dueAt(false);
+    const isDone = (): boolean => this.#choose() !== undefined || this.#source.dueAt(false) < dueAt;
     const waitMs = dueAt - Date.now();
     // No timer is needed, and a timer with its own signal would cost more than the next job.
     if (waitMs <= 0 || waitMs > TIMER_MS_MAX)

@@ -100,13 +100,18 @@ export class RunningJobs<T> implements SlotOwner {
     let entry: JobEntry<T> | undefined;
     this.#taking++;
     try {
-      entry = await change([kind === 'isolated' ? TAKE_ISOLATED : TAKE, sessions.take(), now()]);
+      const worker = sessions.take();
+      entry = await change(
+        kind === 'ordinary'
+          ? [TAKE, worker, now()]
+          : [TAKE_ISOLATED, worker, now(), kind === 'joining'],
+      );
     } finally {
       this.#taking--;
       if (entry === undefined) slot.release();
     }
     if (entry === undefined) return undefined;
-    slot.isExclusive = entry.isIsolated && retriesLeftOf(entry) === 0;
+    if (entry.isolation !== undefined) slot.extendHold(entry.isolation.sharedCrashes);
     const controller = new AbortController();
     const attempt: Attempt<T> = { entry, run: runOf(entry), slot, controller, state: 'running' };
     // The key may have been deleted, added and taken again since the last check.

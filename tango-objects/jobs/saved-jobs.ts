@@ -1,5 +1,6 @@
 /** Jobs as they are exported and imported: independent of the threads and job numbers of one log. */
 import { keep, shown } from '../kept-value.ts';
+import { NEW_ISOLATION } from './job-entry.ts';
 import type { JobTerms } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';
 
@@ -14,6 +15,7 @@ export interface SavedJob<T> extends SavedSuccessor<T> {
   readonly plannedAt: number;
   readonly attempt: number;
   readonly error: string | undefined;
+  readonly wasReleased: boolean;
   readonly isFailed: boolean;
   readonly isIsolated: boolean;
   readonly next: SavedSuccessor<T> | undefined;
@@ -23,22 +25,25 @@ export interface SavedJob<T> extends SavedSuccessor<T> {
 export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
   for (const state of ['waiting', 'running', 'failed'] as const) {
     for (const job of table.list(state)) {
-      const { key, terms, dueAt, plannedAt, attempt, error, isIsolated } = job;
+      const { key, terms, dueAt, plannedAt, attempt, error, wasReleased } = job;
       const data = shown(job.data);
       const next = job.next && { ...job.next, data: shown(job.next.data) };
       const isFailed = state === 'failed';
-      yield { key, data, terms, dueAt, plannedAt, attempt, error, isFailed, isIsolated, next };
+      const progress = { plannedAt, attempt, error, wasReleased };
+      const isIsolated = job.isolation !== undefined;
+      yield { key, data, terms, dueAt, ...progress, isFailed, isIsolated, next };
     }
   }
 }
 
 /** Returns false, and changes nothing, if the key already has a job. */
 export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
-  const { key, data, terms, dueAt, plannedAt, attempt, error, isIsolated } = saved;
+  const { key, data, terms, dueAt, plannedAt, attempt, error, wasReleased } = saved;
   if (table.has(key)) return false;
   const next = saved.next && { ...saved.next, data: keep(saved.next.data) };
   const created = table.create(key, { data: keep(data), terms, dueAt });
-  const job = { ...created, plannedAt, attempt, error, isIsolated, next };
+  const isolation = saved.isIsolated ? NEW_ISOLATION : undefined;
+  const job = { ...created, plannedAt, attempt, error, wasReleased, isolation, next };
   if (saved.isFailed) table.setFailed(job);
   else table.set(job);
   return true;

@@ -26,7 +26,7 @@ import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/ses
 import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { shown } from '../kept-value.ts';
 import type { Job } from './job.ts';
-import { publishFailure, retriesLeftOf } from './job-failure.ts';
+import { publishFailure } from './job-failure.ts';
 import {
   COMPLETE,
   DELETE,
@@ -140,7 +140,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     });
     this.#workers = new JobWorkers<T>(
       {
-        dueAt: (kind) => this.#table.dueAt(this.writer, kind === 'isolated'),
+        dueAt: (isIsolated) => this.#table.dueAt(this.writer, isIsolated),
         until: (isDone, signal) => this.until(() => isDone() || undefined, signal),
       },
       this.#running,
@@ -241,14 +241,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const thread = incarnationOf(session);
     // Several dead threads of one process: a job in any of them may have crashed the process.
     const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    if (dead.length > 1 && !this.#table.hasFlag(thread, ThreadFlag.CONCURRENT)) {
-      await this.#change([FLAG_THREADS, dead, ThreadFlag.CONCURRENT]);
+    // Other threads are not stopped for an isolated job, so they do not excuse its crash.
+    const excused = dead.filter((other) => !this.#table.runsIsolated(other));
+    const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
+    if (dead.length > 1 && !excused.every(isFlagged)) {
+      await this.#change([FLAG_THREADS, excused, ThreadFlag.CONCURRENT]);
     }
     while ([...this.endedSessions()].includes(session)) {
       const keys = this.#table.keysOf(thread).slice(0, RECOVERED_AT_ONCE);
       const crashed = await this.#change<CrashedAttempt<T>[]>([RECOVER, thread, Date.now(), keys]);
-      for (const { job, isCounted } of crashed) {
-        const retriesLeft = retriesLeftOf(job) + (isCounted ? 0 : 1);
+      for (const { job, retriesLeft } of crashed) {
         publishFailure(this.name, job, retriesLeft, new Error(THREAD_ENDED));
       }
     }
@@ -321,8 +323,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   #operationOf(data: T, options: JobOptions): Submit<T> {
-    const { key = this.#newKey(), terms } = checkJob(options);
-    const { priority, retries, backoffMs, everyMs, delayMs } = terms;
+    const {
+      key = this.#newKey(),
+      priority,
+      retries,
+      backoffMs,
+      everyMs,
+      delayMs,
+    } = checkJob(options);
     const job = [SUBMIT, key, data, Date.now(), delayMs, priority, retries, backoffMs] as const;
     return everyMs === undefined ? job : [...job, everyMs];
   }

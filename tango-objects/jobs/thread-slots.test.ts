@@ -1,16 +1,35 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { chooseTake, Slot, type SlotOwner, stopChoosing, type TakeKind } from './thread-slots.ts';
+import { performance } from '../../shared-memory/real-time.ts';
+import type * as ThreadSlots from './thread-slots.ts';
+import type { SlotOwner, TakeKind } from './thread-slots.ts';
+
+// A private copy of the module, because other test files in this process share the state of the thread.
+const copy = new URL('./thread-slots.js?copy', import.meta.url);
+const { chooseTake, Slot, stopChoosing } = (await import(copy.href)) as typeof ThreadSlots;
 
 const test = suite('thread slots');
 
 const [caller, otherCaller] = [{}, {}];
-const slots: Slot[] = [];
+const slots: ThreadSlots.Slot[] = [];
 
-test.after.each(() => {
-  for (const slot of slots.splice(0)) slot.release();
-  stopChoosing(caller);
+const { now } = performance;
+let clockMs = 0;
+
+test.before.each(() => {
+  // After the turn that the previous test has begun.
+  clockMs += 100_000;
+  performance.now = () => clockMs;
 });
+test.after.each(() => {
+  releaseAll();
+  for (const one of [caller, otherCaller]) stopChoosing(one);
+  performance.now = now;
+});
+
+function releaseAll(): void {
+  for (const slot of slots.splice(0)) slot.release();
+}
 
 function newOwner(): SlotOwner & { flags: number } {
   return {
@@ -23,15 +42,30 @@ function newOwner(): SlotOwner & { flags: number } {
   };
 }
 
-/** A slot that is never old, or always is, however long the test takes. */
-function reserve(kind: TakeKind, age: 'recent' | 'old', owner = newOwner()): Slot {
-  const reservedMs = age === 'old' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-  slots.push(Object.assign(new Slot(owner, kind), { reservedMs }));
+function reserve(kind: TakeKind, owner = newOwner()): ThreadSlots.Slot {
+  slots.push(new Slot(owner, kind));
   return slots.at(-1)!;
 }
 
+test('batches of isolated jobs double, and ordinary jobs get a turn between them', () => {
+  const sizes = [1, 2, 3, 4].map(() => {
+    while (chooseTake(caller, false, true) === 'isolated') reserve('isolated').start();
+    const { length } = slots;
+    assert.is(chooseTake(otherCaller, true, false), undefined);
+    clockMs += 200;
+    releaseAll();
+    assert.is(chooseTake(caller, false, true), undefined);
+    assert.is(chooseTake(otherCaller, true, false), 'ordinary');
+    assert.is(chooseTake(caller, true, true), 'ordinary');
+    clockMs += 200;
+    assert.is(chooseTake(otherCaller, true, false), undefined);
+    return length;
+  });
+  assert.equal(sizes, [1, 2, 4, 8]);
+});
+
 test('a busy thread takes nothing, for any object, until it can take the isolated job', () => {
-  const slot = reserve('ordinary', 'recent');
+  const slot = reserve('ordinary');
   assert.is(chooseTake(caller, true, true), undefined);
   assert.is(chooseTake(otherCaller, true, false), undefined);
   slot.release();
@@ -39,24 +73,31 @@ test('a busy thread takes nothing, for any object, until it can take the isolate
   assert.is(chooseTake(caller, true, true), 'isolated');
 });
 
-test('a thread with a long job keeps its other slots working', () => {
-  reserve('ordinary', 'old');
+test('isolated jobs join a long job one at a time, and the other slots keep working', () => {
+  reserve('ordinary');
+  clockMs += 1000;
+  assert.is(chooseTake(caller, true, true), 'joining');
+  reserve('joining');
   assert.is(chooseTake(caller, true, true), 'ordinary');
+  clockMs += 10_000;
+  assert.is(chooseTake(caller, true, true), 'joining');
 });
 
-test('a long isolated job keeps the other slots empty only during its last attempt', () => {
-  const recent = reserve('isolated', 'recent');
-  assert.is(chooseTake(caller, true, false), undefined);
-  recent.release();
-  const old = reserve('isolated', 'old');
-  assert.is(chooseTake(caller, true, false), 'ordinary');
-  old.isExclusive = true;
-  assert.is(chooseTake(caller, true, false), undefined);
+test('a long isolated job holds off other jobs for a time that doubles with each shared crash', () => {
+  reserve('isolated').extendHold(2);
+  const choices = (): unknown[] => [
+    chooseTake(otherCaller, true, false),
+    chooseTake(otherCaller, false, true),
+  ];
+  clockMs += 39_999;
+  assert.equal(choices(), [undefined, undefined]);
+  clockMs++;
+  assert.equal(choices(), ['ordinary', 'joining']);
 });
 
 test('one owner is flagged when its jobs overlap, but not for a take that may find nothing', () => {
   const owner = newOwner();
-  const [first, second] = [1, 2].map(() => reserve('ordinary', 'recent', owner));
+  const [first, second] = [1, 2].map(() => reserve('ordinary', owner));
   assert.equal([first.start(), owner.flags], [undefined, 0]);
   assert.ok(second.start());
   assert.is(owner.flags, 1);
@@ -64,7 +105,7 @@ test('one owner is flagged when its jobs overlap, but not for a take that may fi
 
 test('several owners are flagged before their takes overlap', () => {
   const owners = [newOwner(), newOwner()];
-  for (const owner of owners) reserve('ordinary', 'recent', owner);
+  for (const owner of owners) reserve('ordinary', owner);
   assert.equal(
     owners.map(({ flags }) => flags),
     [1, 1],

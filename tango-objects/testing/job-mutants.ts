@@ -48,8 +48,14 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a crash costs every job of the thread its last attempt',
     file: RULES,
-    edits: [['wasAlone || job.isIsolated', 'true || job.isIsolated']],
+    edits: [['if (wasAlone ||', 'if (true ||']],
     seenBy: [RULES, 'only the job that crashes'],
+  },
+  {
+    what: 'a job that crashes every thread beside a long job never fails',
+    file: RULES,
+    edits: [['job.isolation?.hasJoined &&', 'false &&']],
+    seenBy: [RULES, 'never finds an idle thread'],
   },
   {
     what: 'a successor replaces the retry before it is due',

@@ -254,6 +254,22 @@ test('isolated jobs run alone although other jobs keep coming', async () => {
   await work;
 });
 
+test('isolated jobs run although the only thread has a job that never ends', async () => {
+  const tango = await logs.openWithThreads();
+  await (await tango.jobs('jobs')).add('long');
+  await hold(tango);
+  const mail = await tango.jobs('mail');
+  for (const _ of [1, 2]) await mail.add('waits', { retries: 0 });
+  const thread = start(tango, ['mail'], 2);
+  await thread.says('begun', 2);
+  await thread.worker.terminate();
+  await until('the recovery', () => mail.stats().waiting === 2);
+  const attempts: number[] = [];
+  void mail.work(({ attempt }) => void attempts.push(attempt));
+  await until('both have run', () => attempts.length === 2);
+  assert.equal(attempts, [1, 1]);
+});
+
 test('an idle worker notices a clock that jumps forward', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs('jobs');
@@ -366,7 +382,7 @@ test('an export carries successors, schedules and isolation, and an import resto
   const lines = [
     { key: 'a', data: 1, dueAt: 5, attempt: 1, error: 'crashed', isolated: true },
     { key: 'b', data: 2, dueAt: 6, attempt: 1, next: { data: [3], dueAt: 9e12, retries: 1 } },
-    { key: 'c', data: 4, dueAt: 9e12, everyMs: 9e12, delayMs: 0 },
+    { key: 'c', data: 4, dueAt: 9e12, everyMs: 9e12, delayMs: 0, interrupted: true },
   ];
   const tango = await logs.open();
   const target = await jobLines.begin(tango, 'jobs');

@@ -93,7 +93,7 @@ jobs operation 5: 2
 jobs operation 6: 4
 jobs operation 7: 3
 jobs operation 8: 9
-jobs operation 9: 3
+jobs operation 9: 4
 jobs operation 10: 6
 jobs operation 11: 7
 jobs operation 12: 6
@@ -102,8 +102,9 @@ jobs operation 14: 3
 jobs operation 15: 3
 jobs operation 16: 3
 jobs operation 17: 4
-jobs state lengths: 9 6
-jobs thread flags: 1 2 4 8
+jobs operation 18: 3
+jobs state lengths: 11 6
+jobs thread flags: 1 2 4 8 16
 locks operation 0: 5
 locks operation 1: 5
 locks operation 2: 5
