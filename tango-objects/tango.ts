@@ -135,8 +135,11 @@ export class Tango extends TangoOfLog {
 
   override async migrate(to: MigrateOptions): Promise<this> {
     checkKeys('migrate', to, ['etcd']);
-    prepareMigration(this.world);
-    const next = await super.migrate(to);
+    const cancel = prepareMigration(this.world);
+    const next = await super.migrate(to).catch((error: unknown) => {
+      cancel();
+      throw error;
+    });
     // Also covers the threads and objects that were added during the migration.
     await stopThreads(next.world, this.#endedThreads);
     return next;

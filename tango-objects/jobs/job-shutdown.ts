@@ -8,7 +8,13 @@ import { updateOf } from '../../runtime/objects/records/record-writer.ts';
 import { ANY_TERM } from '../../runtime/objects/sessions/own-session.ts';
 import type { Views } from '../../runtime/objects/views.ts';
 import { hasBeaten } from '../../shared-memory/view-table.ts';
-import { FLAG_THREADS, type Operation, STOP_THREADS, ThreadFlag } from './job-operation.ts';
+import {
+  FLAG_THREADS,
+  type Operation,
+  STOP_THREADS,
+  ThreadFlag,
+  UNFLAG_THREADS,
+} from './job-operation.ts';
 import { TangoJobs } from './tango-jobs.ts';
 
 /**
@@ -24,11 +30,17 @@ export function stopAtClose(views: Views): number[] {
   return threads;
 }
 
-/** Call BEFORE a migration: once the log has moved, the threads of this process can record nothing in it. */
-export function prepareMigration(views: Views): void {
-  if (views.client.gateway !== undefined) return;
-  const threads = ownedThreads(views);
-  if (threads.length > 0) void writeToAll(views, [FLAG_THREADS, threads, ThreadFlag.ENDING]);
+/**
+ * Call BEFORE a migration: once the log has moved, the threads of this process can record nothing in it.
+ * Returns the function to call if the migration fails, so that later crashes count again.
+ */
+export function prepareMigration(views: Views): () => void {
+  const threads = views.client.gateway === undefined ? ownedThreads(views) : [];
+  const write = (code: typeof FLAG_THREADS | typeof UNFLAG_THREADS): void => {
+    if (threads.length > 0) void writeToAll(views, [code, threads, ThreadFlag.MIGRATING]);
+  };
+  write(FLAG_THREADS);
+  return () => write(UNFLAG_THREADS);
 }
 
 /**
@@ -40,11 +52,12 @@ export async function stopPool(views: Views, threadsOf: () => readonly number[])
   // Two turns include a poll phase, in which the pool learns of a thread that has just attached.
   await nextTurn();
   await nextTurn();
-  const { threads: table, views: sessions } = views.client.memory;
-  const threads = threadsOf().filter((thread) => table.lives(thread));
+  const { threads: threadTable, views: viewTable } = views.client.memory;
+  const threads = threadsOf().filter((thread) => threadTable.lives(thread));
   await stopThreads(views, threads);
-  for (let index = 0; index < table.count; index++) {
-    if (threads.includes(table.tenant(index)) && hasBeaten(sessions.beats(index))) return true;
+  for (let index = 0; index < threadTable.count; index++) {
+    if (threads.includes(threadTable.tenant(index)) && hasBeaten(viewTable.beats(index)))
+      return true;
   }
   return false;
 }

@@ -204,6 +204,16 @@ longTest('closing the log aborts the jobs of its pools, and their tasks return',
   assert.equal(await outcome(await logs.openWithThreads(options)), [[0], 0]);
 });
 
+test('a crash counts after a migration has failed', async () => {
+  const tango = await logs.openWithThreads();
+  await add(tango, ['waits']);
+  const thread = await start(tango);
+  const etcd = { endpoints: [], prefix: 'jobs' };
+  assert.is(await tango.migrate({ etcd }).catch((error) => error.code), 'ERR_INVALID_ARGUMENT');
+  await thread.worker.terminate();
+  assert.equal(await outcome(tango), [[], 1]);
+});
+
 if (HAS_ETCD) {
   longTest('a migration costs no attempt in any thread', async () => {
     const tango = await logs.openWithThreads(await places.newLog('on disk'));
