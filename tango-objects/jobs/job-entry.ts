@@ -85,12 +85,17 @@ export class JobEntries<T> {
   readonly #terms: JobTerms[] = [];
   readonly #indexes = new Map<string, number>();
   #lastIndex = 0;
+  /** The entry that was last read or set. Each step of a job reads its entry several times. */
+  #recent: JobEntry<T> | undefined;
 
   get(key: string): JobEntry<T> | undefined {
+    if (this.#recent?.key === key) return this.#recent;
     const rows = this.#rows;
     const version = rows.version(key);
     if (version === undefined) return undefined;
-    return this.#entryOf(key, rows.get(key), version, version === WHOLE ? 0 : rows.deadline(key));
+    const dueAt = version === WHOLE ? 0 : rows.deadline(key);
+    this.#recent = this.#entryOf(key, rows.get(key), version, dueAt);
+    return this.#recent;
   }
 
   /** The key has a job. */
@@ -100,6 +105,7 @@ export class JobEntries<T> {
   }
 
   set(job: JobEntry<T>): void {
+    this.#recent = job;
     const isNew =
       job.attempt === 0 &&
       !job.wasReleased &&
@@ -111,6 +117,7 @@ export class JobEntries<T> {
   }
 
   delete(key: string): void {
+    this.#recent = undefined;
     this.#rows.delete(key);
   }
 
