@@ -55,7 +55,7 @@ const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 
 /** Bits that record what the log knows about a thread, until its end is recorded. */
 export const ThreadFlag = {
-  /** It has run several jobs at once, so a crash cannot be attributed to one job. See take() for the reset. */
+  /** It has run several jobs at once, so a crash cannot be attributed to one job. */
   CONCURRENT: 1,
   /** It is about to be ended on purpose, so its end costs no attempt. */
   ENDING: 2,

@@ -4,7 +4,8 @@
  *
  *   counters   [added, failures, first paused thread, last paused thread, …]
  *   flags?     { flags: [thread, its flags, …] }
- *   job        [key, number, attempt, worker, error, failure, own, next, wasReleased?, sharedCrashes?, hasJoined?]
+ *   job        [key, number, attempt, worker, error, failure, own, next, ...marks]
+ *     marks    wasReleased?, sharedCrashes?, hasJoined?
  *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
  *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
  *
