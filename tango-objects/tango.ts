@@ -13,14 +13,20 @@ import type { OpenOptions } from '../runtime/options/open-options.ts';
 import { type MigrateOptions, Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { apart } from '../shared-memory/real-time.ts';
-import { prepareMigration, stopAtClose, stopPool, stopThreads } from './jobs/job-shutdown.ts';
+import {
+  prepareMigration,
+  stopAtClose,
+  stopBeforePools,
+  stopPool,
+  stopThreads,
+} from './jobs/job-shutdown.ts';
 import { TangoJobs } from './jobs/tango-jobs.ts';
 import { LockTable } from './lock-table.ts';
 import type { LogMapOptions, MapOptions } from './map-options.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
+import { createMembers, type PoolMembers, stopMembers } from './pool/pool-members.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
-import type { StopJobs } from './pool/pool-threads.ts';
 import { TangoPool } from './pool/tango-pool.ts';
 import type { TaskModule } from './pool/task-types.ts';
 import { TangoCounter } from './tango-counter.ts';
@@ -95,10 +101,17 @@ export class Tango extends TangoOfLog {
       throw new TangoError('ERR_TOO_MANY_THREADS', `${text}: ${sizes}`);
     }
     const onClosed = (): void => void this.#pools.delete(pool);
-    const stopJobs: StopJobs = (threads) => stopPool(this.world, threads);
-    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed, stopJobs));
+    const members = createMembers(this.world.client.memory.threads.count);
+    const pools = [members, ...this.outerPools()];
+    const stop = (): Promise<boolean> => stopPool(this.world, stopMembers(members));
+    const pool = apart(() => new TangoPool<M>(this.handle, checked, onClosed, { pools, stop }));
     this.#pools.add(pool);
     return pool;
+  }
+
+  /** @internal The pools whose end also ends this thread. */
+  protected outerPools(): readonly PoolMembers[] {
+    return [];
   }
 
   /** How many are attached once every pool is full. A thread that is starting may not be attached yet. */
@@ -120,7 +133,9 @@ export class Tango extends TangoOfLog {
   override close(): Promise<void> {
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= apart(async () => {
-      // At once, so that a task that works on jobs returns instead of using up its five seconds.
+      // Before the pools close: a job that awaits a task must not fail, and a task that works on jobs returns
+      // instead of using up its five seconds.
+      stopBeforePools(this.world);
       for (const pool of this.#pools) void pool.stopJobs();
       await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
       await this.#closeLog();

@@ -3,7 +3,6 @@
  * because the threads that run the jobs may be blocked in a computation. Nothing here throws or rejects: if
  * a write fails, the jobs are recovered like those of a crashed thread.
  */
-import { nextTurn } from '../../runtime/log/abort.ts';
 import { updateOf } from '../../runtime/objects/records/record-writer.ts';
 import { ANY_TERM } from '../../runtime/objects/sessions/own-session.ts';
 import type { Views } from '../../runtime/objects/views.ts';
@@ -30,6 +29,12 @@ export function stopAtClose(views: Views): number[] {
   return threads;
 }
 
+/** Call BEFORE close() ends this thread's pools. Releases the jobs of all threads that the close will end. */
+export function stopBeforePools(views: Views): void {
+  const owned = ownedThreads(views);
+  void stopThreads(views, owned.length > 0 ? owned : [views.client.incarnation]);
+}
+
 /**
  * Call BEFORE a migration: once the log has moved, the threads of this process can record nothing in it.
  * Returns the function to call if the migration fails, so that later crashes count again.
@@ -47,13 +52,10 @@ export function prepareMigration(views: Views): () => void {
  * Call BEFORE the threads of a pool are terminated. Resolves to whether one of them may be running a job,
  * and so needs time to abort it.
  */
-export async function stopPool(views: Views, threadsOf: () => readonly number[]): Promise<boolean> {
+export async function stopPool(views: Views, members: readonly number[]): Promise<boolean> {
   if (jobsObjects(views).length === 0) return false;
-  // Two turns include a poll phase, in which the pool learns of a thread that has just attached.
-  await nextTurn();
-  await nextTurn();
   const { threads: threadTable, views: viewTable } = views.client.memory;
-  const threads = threadsOf().filter((thread) => threadTable.lives(thread));
+  const threads = members.filter((thread) => threadTable.lives(thread));
   await stopThreads(views, threads);
   for (let index = 0; index < threadTable.count; index++) {
     if (threads.includes(threadTable.tenant(index)) && hasBeaten(viewTable.beats(index)))

@@ -267,7 +267,7 @@ export class RunningJobs<T> implements SlotOwner {
 
   /** Playing the log makes apply() call checkSoon(). */
   async #poll(): Promise<void> {
-    if (this.#running.size === 0) return this.#stopPolling();
+    if (this.#attempts.size === 0) return this.#stopPolling();
     if (this.#isPolling) return;
     this.#isPolling = true;
     // A backlog is played without blocking. The read that follows reports any error.
@@ -283,8 +283,8 @@ export class RunningJobs<T> implements SlotOwner {
 
   #lose(attempt: Attempt<T>, reason: unknown): void {
     this.#remove(attempt);
-    if (attempt.state !== 'running') return;
-    attempt.state = 'lost';
+    // A function may still be running after finish(), so it gets the signal too.
+    if (attempt.state === 'running') attempt.state = 'lost';
     attempt.controller.abort(reason);
   }
 
@@ -309,7 +309,7 @@ export class RunningJobs<T> implements SlotOwner {
       const wasRunning = await untilRecorded(() => change([REJECT, ...run, now(), text]));
       if (wasRunning) return publishFailure(name, entry, retriesLeftOf(entry), error);
     }
-    if (attempt.state !== 'finished') return;
+    if (attempt.state !== 'finished' || isCausedBy(attempt.controller.signal, error)) return;
     const record = (data: T): Promise<unknown> => {
       const { key, attempt: number, dueAt } = entry;
       return untilRecorded(() =>

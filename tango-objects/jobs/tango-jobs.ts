@@ -386,10 +386,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         ? () => {}
         : wakeAfter(Math.min(timeoutMs, TIMER_MS_MAX), () => late.abort());
     try {
-      await this.until(() => {
+      const isDrained = (): true | undefined => {
         this.ready();
         return !this.#table.hasWorkers(first, last) || undefined;
-      }, late.signal);
+      };
+      await this.#durably(() => this.until(isDrained, late.signal));
     } catch (error) {
       if (!late.signal.aborted) throw error;
       await this.#expectEnd(first, last);
@@ -403,7 +404,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const threads = this.#workingThreads(false)
       .filter((thread) => thread >= first && thread <= last)
       .filter((thread) => !this.#table.hasFlag(thread, ThreadFlag.CRASHED));
-    if (threads.length > 0) await this.#change([FLAG_THREADS, threads, ThreadFlag.ENDING]);
+    if (threads.length === 0) return;
+    await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.ENDING]));
+  }
+
+  /** Waits for the disk whatever the object's durability, because the process may exit after drain(). */
+  #durably<R>(call: () => Promise<R>): Promise<R> {
+    return this.#binding.withDurability('commit', call);
   }
 
   /** The dead, or the living, threads to which the log assigns jobs. */

@@ -9,21 +9,20 @@ import { abortedError, invalid } from '../../runtime/log/arguments.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { apart, queueMicrotask } from '../../shared-memory/real-time.ts';
 import type { CheckedPool } from './pool-options.ts';
-import type {
-  AttachedMessage,
-  LoadedMessage,
-  PoolThreadData,
-  TaskCall,
-  TaskOutcome,
-} from './task-call.ts';
+import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
 /** A module that has not loaded by then may never do so. */
 const LOAD_MS_MAX = 10_000;
 /** How long tasks get to return after their jobs were aborted. */
 const ABORT_MS_MAX = 1000;
 
-/** Releases the jobs of these incarnations. Resolves to whether one of them may be running a job. */
-export type StopJobs = (threads: () => readonly number[]) => Promise<boolean>;
+/** Connects a pool with the jobs that its threads run. */
+export interface PoolJobs {
+  /** The tables that each thread of the pool joins. */
+  readonly pools: PoolThreadData['pools'];
+  /** Releases the jobs of the pool's members. Resolves to whether one of them may be running a job. */
+  stop(): Promise<boolean>;
+}
 
 type Balancer = NonNullable<ConstructorParameters<typeof Piscina>[0]>['loadBalancer'];
 
@@ -39,9 +38,7 @@ export class PoolThreads {
   readonly #placedSymbol: symbol;
   /** Threads that have loaded all they need. */
   readonly #loaded = new Set<number>();
-  /** The incarnation of each attached thread, by thread id. */
-  readonly #attached = new Map<number, number>();
-  readonly stopJobs: () => Promise<boolean>;
+  readonly stopJobs: PoolJobs['stop'];
   readonly #conditions = new Conditions();
   /** The exits of threads that were told to end. */
   readonly #ending = new Set<Promise<void>>();
@@ -53,8 +50,8 @@ export class PoolThreads {
   #lastError: unknown;
   #ended: Promise<void> | undefined;
 
-  constructor(handle: TangoHandle, options: CheckedPool, stopJobs: StopJobs) {
-    this.stopJobs = () => stopJobs(() => [...this.#attached.values()]);
+  constructor(handle: TangoHandle, options: CheckedPool, { pools, stop }: PoolJobs) {
+    this.stopJobs = stop;
     // Loaded only now: most threads that attach to a log have no pool, and do not need it.
     const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
@@ -65,7 +62,7 @@ export class PoolThreads {
       maxThreads,
       idleTimeout: idleTimeoutMs,
       ...worker,
-      workerData: { handle, module } satisfies PoolThreadData,
+      workerData: { handle, module, pools } satisfies PoolThreadData,
       loadBalancer: this.#balancer,
       // A thread that waited for its next task in Atomics.wait would be unavailable to the log.
       atomics: 'async',
@@ -160,12 +157,7 @@ export class PoolThreads {
 
   /** A message from a thread, or from a task that posts something of its own. */
   #onMessage(message: unknown): void {
-    const { loaded, attached, incarnation } = (message ?? {}) as Partial<
-      LoadedMessage & AttachedMessage
-    >;
-    if (typeof attached === 'number' && typeof incarnation === 'number') {
-      this.#attached.set(attached, incarnation);
-    }
+    const { loaded } = (message ?? {}) as Partial<LoadedMessage>;
     if (typeof loaded !== 'number') return;
     this.#loaded.add(loaded);
     this.#conditions.look();
@@ -182,7 +174,6 @@ export class PoolThreads {
     // After piscina is done with this one, and has started another if it wants to.
     queueMicrotask(() => {
       this.#loaded.delete(id);
-      this.#attached.delete(id);
       this.#stopIfDeserted();
       this.#conditions.look();
     });

@@ -3,30 +3,32 @@ import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { TangoError } from '../../actors/tango-error.ts';
 import { nearestWord, show } from '../../runtime/log/arguments.ts';
 import { attachAs } from '../../runtime/open.ts';
-import type { TangoParts } from '../../runtime/tango-handle.ts';
 import { performance, setImmediate, setTimeout } from '../../shared-memory/real-time.ts';
+import { stopThreads } from '../jobs/job-shutdown.ts';
 import { Tango } from '../tango.ts';
-import type {
-  AttachedMessage,
-  LoadedMessage,
-  PoolThreadData,
-  TaskCall,
-  TaskOutcome,
-} from './task-call.ts';
+import { joinPools, type PoolMembers } from './pool-members.ts';
+import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 import { plainError, whyNotCloneable } from './task-error.ts';
 
 /** A thread that was ended holds its place until the owner has noticed. */
 const ATTACH_MS_MAX = 2000;
 const ATTACH_PAUSE_MS = 10;
 
-const { handle, module } = workerData as PoolThreadData;
+const { handle, module, pools } = workerData as PoolThreadData;
 
 /** Lasts as long as its thread: the next task needs it, too. */
 class TaskTango extends Tango {
-  constructor(parts: TangoParts) {
-    super(parts);
-    const { incarnation } = parts.link.client;
-    parentPort?.postMessage({ attached: threadId, incarnation } satisfies AttachedMessage);
+  /** Call before the first task. If the pool is already closing, the thread takes no jobs. */
+  async join(): Promise<this> {
+    const { link, client } = this.world;
+    if (!joinPools(pools, link.thread, client.incarnation)) {
+      await stopThreads(this.world, [client.incarnation]);
+    }
+    return this;
+  }
+
+  protected override outerPools(): readonly PoolMembers[] {
+    return pools;
   }
 
   override async close(): Promise<void> {
@@ -68,7 +70,7 @@ async function attachWhenThereIsRoom(): Promise<Tango> {
   const end = performance.now() + ATTACH_MS_MAX;
   for (;;) {
     try {
-      return await attachAs(TaskTango, handle);
+      return await (await attachAs(TaskTango, handle)).join();
     } catch (error) {
       const full = error instanceof TangoError && error.code === 'ERR_TOO_MANY_THREADS';
       if (!full || performance.now() > end) throw error;

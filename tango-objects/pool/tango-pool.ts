@@ -13,7 +13,7 @@ import {
   type PoolCloseOptions,
   type TaskOptions,
 } from './pool-options.ts';
-import { closedError, PoolThreads, type StopJobs } from './pool-threads.ts';
+import { closedError, type PoolJobs, PoolThreads } from './pool-threads.ts';
 import type { TaskOutcome } from './task-call.ts';
 import { errorFrom } from './task-error.ts';
 import type { TaskArguments, TaskModule, TaskName, TaskResult } from './task-types.ts';
@@ -68,9 +68,9 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly maxThreads: number;
 
   /** @internal Use `tango.pool()`. `onClosed` is called when its last thread has ended. */
-  constructor(handle: TangoHandle, options: CheckedPool, onClosed: () => void, stopJobs: StopJobs) {
+  constructor(handle: TangoHandle, options: CheckedPool, onClosed: () => void, jobs: PoolJobs) {
     const { maxThreads, maxQueue } = options;
-    this.#threads = new PoolThreads(handle, options, stopJobs);
+    this.#threads = new PoolThreads(handle, options, jobs);
     this.#line = new WaitingLine(maxThreads);
     this.#maxQueue = maxQueue;
     this.#onClosed = onClosed;

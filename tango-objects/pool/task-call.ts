@@ -1,5 +1,6 @@
 /** What the pool and its threads say to each other: each side imports this file, and not the other side. */
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
+import type { PoolMembers } from './pool-members.ts';
 import type { PlainError } from './task-error.ts';
 
 /** What a thread of the pool starts with. */
@@ -7,20 +8,14 @@ export interface PoolThreadData {
   readonly handle: TangoHandle;
   /** Address of the module of tasks. */
   readonly module: string;
+  /** The thread's pool, and the pools whose threads have created it. */
+  readonly pools: readonly PoolMembers[];
 }
 
 /** Sent by a thread that has loaded all it needs. */
 export interface LoadedMessage {
   /** The thread's id. */
   readonly loaded: number;
-}
-
-/** Sent by a thread that has attached to the log. */
-export interface AttachedMessage {
-  /** The thread's id. */
-  readonly attached: number;
-  /** The thread's identity in the log. */
-  readonly incarnation: number;
 }
 
 export interface TaskCall {

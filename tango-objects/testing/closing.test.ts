@@ -57,6 +57,26 @@ closing('waits for a disk that takes seconds', async () => {
   assert.is(await storedChanges(), CHANGES);
 });
 
+for (const timeoutMs of [0, undefined]) {
+  closing(`drain() of jobs waits for the disk too: timeoutMs=${timeoutMs}`, async () => {
+    await using tango = await openLater();
+    const jobs = await tango.jobs('jobs');
+    await jobs.add('x');
+    let finish: (() => void) | undefined;
+    const work = jobs.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await until('the job has begun', () => finish !== undefined);
+    const release = await blockWrites(tango);
+    const drained = jobs.drain({ timeoutMs }).then(() => 'drained');
+    if (timeoutMs === undefined) finish?.();
+    const first = await Promise.race([drained, rest(200).then(() => 'waiting')]);
+    release();
+    await drained;
+    finish?.();
+    await Promise.all([tango.close(), work]);
+    assert.is(first, 'waiting');
+  });
+}
+
 closing('waits for the replacement of a journal that has just died', async () => {
   const tango = await openLater();
   await tango.kill('journal');

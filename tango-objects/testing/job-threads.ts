@@ -53,6 +53,16 @@ export async function workInPool(tango: Tango, begun: Int32Array): Promise<strin
   return codes;
 }
 
+/** As a task of a pool: runs workInPool in a pool of its own. */
+export function workInNestedPool(tango: Tango, begun: Int32Array): Promise<unknown> {
+  return tango.pool({ module: new URL(import.meta.url), maxThreads: 1 }).run('workInPool', begun);
+}
+
+/** As a task of a pool. */
+export function waitForever(): Promise<never> {
+  return new Promise(() => setInterval(() => {}, LATEST_MS));
+}
+
 async function behave(job: Job<Behaviour>, report: (message: string) => void): Promise<void> {
   report('begun');
   if (job.data === 'outlasts') return void (await rest(100));

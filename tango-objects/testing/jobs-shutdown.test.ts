@@ -163,10 +163,10 @@ test('a close that follows a crash does not refund the attempt', async () => {
 });
 
 /** Resolves once a task of a new pool runs a job. */
-async function startPool(tango: Tango) {
+async function startPool(tango: Tango, task = 'workInPool') {
   const pool = tango.pool({ module: TASKS, maxThreads: 1 });
   const begun = new Int32Array(new SharedArrayBuffer(4));
-  const result = pool.run('workInPool', begun).catch((error) => error.code);
+  const result = pool.run(task, begun).catch((error) => error.code);
   await until('the job has begun', () => begun[0] === 1);
   return { pool, result };
 }
@@ -178,6 +178,46 @@ test("a pool's close releases the jobs of its threads", async () => {
   await within(LATEST_MS, 'the close', pool.close({ drain: false }));
   assert.equal(await outcome(tango), [[0], 0]);
 });
+
+test("a pool's close releases the jobs in the pools of its threads", async () => {
+  const tango = await logs.openWithThreads();
+  await add(tango, ['waits']);
+  const { pool } = await startPool(tango, 'workInNestedPool');
+  await within(LATEST_MS, 'the close', pool.close({ drain: false }));
+  assert.equal(await outcome(tango), [[0], 0]);
+});
+
+test('closing the log costs no attempt to a job that awaits a task of a pool', async () => {
+  const options = await places.newLog('on disk');
+  const tango = await logs.openWithThreads(options);
+  await add(tango, ['waits']);
+  const pool = tango.pool({ module: TASKS, maxThreads: 1 });
+  const jobs = await tango.jobs('jobs');
+  const work = jobs.work(({ signal }) => pool.run('waitForever', undefined, { signal }));
+  await until('the task has begun', () => pool.stats().running === 1);
+  await within(LATEST_MS, 'the close', Promise.all([tango.close(), work]));
+  assert.equal(await outcome(await logs.openWithThreads(options)), [[0], 0]);
+});
+
+for (const stop of ['close', 'owner close'] as const) {
+  test(`a function that runs on after finish() gets its signal: ${stop}`, async () => {
+    const tango = await logs.open();
+    const client = await logs.attach(tango);
+    const jobs = await client.jobs('jobs');
+    await jobs.add('x');
+    let signal: AbortSignal | undefined;
+    const work = jobs.work(async (job) => {
+      await job.finish();
+      signal = job.signal;
+      await sleep(LATEST_MS, undefined, { signal });
+    });
+    await until('the job has finished', () => signal !== undefined);
+    await (stop === 'close' ? client : tango).close();
+    await within(LATEST_MS, 'the end of the work', work);
+    assert.is(signal?.reason.code, 'ERR_CLOSED');
+    if (stop === 'close') assert.equal(await outcome(tango), [[], 0]);
+  });
+}
 
 longTest("a pool's close releases the job of a blocked thread, and no other job", async () => {
   const tango = await logs.openWithThreads();
