@@ -254,8 +254,14 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a view that has failed is in the checkpoint',
-    file: 'runtime/objects/hosting/hosted-objects',
-    edits: [['hosted?.failure() === undefined ? player : undefined', 'player']],
+    file: 'runtime/objects/base/replicated-object',
+    edits: [["this.#failure !== undefined && this.#failure.code !== 'ERR_DROPPED'", 'false']],
+    with: [
+      {
+        file: 'runtime/objects/hosting/hosted-objects',
+        edits: [['hosted?.failure() === undefined ? player : undefined', 'player']],
+      },
+    ],
     seenBy: ['tango-objects/testing/checkpoint', 'spoils no checkpoint'],
   },
   {

@@ -109,7 +109,8 @@ for (const place of PLACES) {
       for (const key of [1, 2, 3, 4]) void map.importEntry(key, 0, key === 1 ? before : 2 * before);
       map.clearSync({ offset: 1, limit: 1 });
     });
-    const told = (await feedOf(other, 'map', 0))[4] as { now: number };
+    const feed = (await feedOf(other, 'map', 0)) as { now: number }[];
+    const told = feed.find((operation) => 'clearRange' in operation)!;
     assert.equal(told, { clearRange: { offset: 1, limit: 1 }, now: told.now });
     assert.ok(told.now >= before && told.now <= Date.now());
     assert.equal([...(await other.sortedMap('map')).keys()], [2, 4]);
