@@ -12,6 +12,7 @@ import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
 import { type MigrateOptions, Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
+import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
 import { apart } from '../shared-memory/real-time.ts';
 import {
   prepareMigration,
@@ -24,7 +25,6 @@ import { TangoJobs } from './jobs/tango-jobs.ts';
 import { LockTable } from './lock-table.ts';
 import type { LogMapOptions, MapOptions } from './map-options.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
-import { createMembers, type PoolMembers, stopMembers } from './pool/pool-members.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
 import { TangoPool } from './pool/tango-pool.ts';

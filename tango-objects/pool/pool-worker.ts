@@ -3,10 +3,10 @@ import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { TangoError } from '../../actors/tango-error.ts';
 import { nearestWord, show } from '../../runtime/log/arguments.ts';
 import { attachAs } from '../../runtime/open.ts';
+import { joinPools, type PoolMembers } from '../../shared-memory/pool-members.ts';
 import { performance, setImmediate, setTimeout } from '../../shared-memory/real-time.ts';
 import { stopThreads } from '../jobs/job-shutdown.ts';
 import { Tango } from '../tango.ts';
-import { joinPools, type PoolMembers } from './pool-members.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 import { plainError, whyNotCloneable } from './task-error.ts';
 

@@ -1,6 +1,6 @@
 /** What the pool and its threads say to each other: each side imports this file, and not the other side. */
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
-import type { PoolMembers } from './pool-members.ts';
+import type { PoolMembers } from '../../shared-memory/pool-members.ts';
 import type { PlainError } from './task-error.ts';
 
 /** What a thread of the pool starts with. */

@@ -59,8 +59,8 @@ export function workInNestedPool(tango: Tango, begun: Int32Array): Promise<unkno
 }
 
 /** As a task of a pool. */
-export function waitForever(): Promise<never> {
-  return new Promise(() => setInterval(() => {}, LATEST_MS));
+export async function waitForever(): Promise<never> {
+  for (;;) await rest(LATEST_MS);
 }
 
 async function behave(job: Job<Behaviour>, report: (message: string) => void): Promise<void> {

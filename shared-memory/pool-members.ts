@@ -5,7 +5,7 @@
  * A joining thread writes its entry and then reads STOPPED. The pool sets STOPPED and then reads the entries.
  * So at least one of the two sees the other.
  */
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
+import type { ThreadIndex } from './thread-table.ts';
 
 /** STOPPED, followed by one incarnation for each index of the thread table; 0 for none. */
 export type PoolMembers = Int32Array;
