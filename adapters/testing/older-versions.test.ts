@@ -79,15 +79,15 @@ const fastifyLimitWithout = (...features: string[]): string =>
 
 testCases(
   { '@fastify/rate-limit': 'fastify-rate-limit-9', ...FASTIFY_4 },
-  fastifyLimitWithout('refunded', 'exponentialBackoff', 'takes over', 'may be a function'),
+  fastifyLimitWithout('refunded', 'exponentialBackoff', 'may be a function'),
   8,
 );
 testCases(
   { '@fastify/rate-limit': 'fastify-rate-limit-10.0' },
-  fastifyLimitWithout('refunded', 'exponentialBackoff', 'takes over'),
+  fastifyLimitWithout('refunded', 'exponentialBackoff'),
   9,
 );
-testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithout('refunded'), 11);
+testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithout('refunded'), 10);
 // Version 7 has no `logger` option, which the case for double counts needs.
 testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 8);
 
