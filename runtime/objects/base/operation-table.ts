@@ -21,16 +21,13 @@ export class OperationTable {
     throw this.unknown(operation);
   }
 
+  /** Names the code and the length, but none of the application's data. */
   unknown(operation: unknown): UnknownFormatError {
-    return unknownOperation(this.#type, operation);
+    const type = `type=${this.#type}`;
+    if (!Array.isArray(operation)) {
+      return unknownFormat('operation', `${type}, operation=${typeof operation}`);
+    }
+    const code = typeof operation[0] === 'number' ? operation[0] : typeof operation[0];
+    return unknownFormat('operation', `${type}, operation=${code}, length=${operation.length}`);
   }
-}
-
-/** Names the code and the length, but none of the application's data. */
-function unknownOperation(type: string, operation: unknown): UnknownFormatError {
-  if (!Array.isArray(operation)) {
-    return unknownFormat('operation', `type=${type}, operation=${typeof operation}`);
-  }
-  const code = typeof operation[0] === 'number' ? operation[0] : typeof operation[0];
-  return unknownFormat('operation', `type=${type}, operation=${code}, length=${operation.length}`);
 }
