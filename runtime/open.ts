@@ -22,7 +22,7 @@ import type { FileIdentity } from './journal/disk-folder.ts';
 import type { Recovered } from './journal/kept-store.ts';
 import { abortedError, checkKeys } from './log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from './log/client-options.ts';
-import { checkDurableEnd, untilPenIsBack } from './log/closing.ts';
+import { checkDurableEnd, waitForWriteLock } from './log/closing.ts';
 import { Deadline } from './log/deadline.ts';
 import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
@@ -189,7 +189,7 @@ export async function openWith<T extends Tango>(
       recovered,
       closeShared: async () => {
         forgetEnd(tango);
-        await untilPenIsBack(memory);
+        await waitForWriteLock(memory);
         supervision.end();
         // Attached threads are told first, so that their operations end with ERR_CLOSED.
         await registrar.close();

@@ -4,7 +4,6 @@ import type { JournalContents, JournalTaker } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import type { StoreFile } from './store-file.ts';
 
-/** Writes what a reader finds into another store: one for a larger log. */
 export class StoreRewriter implements JournalTaker {
   readonly #to: StoreFile;
   readonly #batch: BatchWriter;

@@ -28,7 +28,7 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
 }
 
 /** AFTER the log was marked as closed, and BEFORE attached threads count as gone: one may be writing. */
-export async function untilPenIsBack({ journalPen, threads }: LogMemory): Promise<void> {
+export async function waitForWriteLock({ journalPen, threads }: LogMemory): Promise<void> {
   const holder = journalPen.holder();
   while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
     await new Promise((resolve) => setTimeout(resolve, 1));
