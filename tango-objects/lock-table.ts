@@ -13,6 +13,7 @@ import type { FrozenState, Restoring } from '../runtime/objects/base/object-stat
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
+import { ALWAYS_ALLOWED, GROWTH_OF } from '../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../runtime/objects/base/trials.ts';
 import { isCorrupt, isFull } from '../runtime/objects/records/change-errors.ts';
 import {
@@ -241,6 +242,12 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     this.#lines.add(request);
     this.#sessions?.watch(this);
     return this.#lines.tokenOf(request) ?? WAITS;
+  }
+
+  /** @internal Requests are small and end with their sessions, so they do not count. */
+  protected [GROWTH_OF](operation: Operation): number {
+    OPERATIONS.check(operation);
+    return operation[0] === REQUEST || operation[0] === TRY ? 0 : ALWAYS_ALLOWED;
   }
 
   protected freeze(): FrozenState {

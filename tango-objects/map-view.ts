@@ -8,11 +8,18 @@ import type { FrozenState, Restoring } from '../runtime/objects/base/object-stat
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { MAY_LACK_EFFECT } from '../runtime/objects/base/replicated-object.ts';
 import { SlicedObject, slicesOf } from '../runtime/objects/base/sliced-object.ts';
+import {
+  DUE_OPERATIONS,
+  ELEMENT_COUNT,
+  GROWTH_OF,
+  NEXT_DEADLINE,
+} from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { MapChange } from './described-changes.ts';
 import { contentOf, keep, shown } from './kept-value.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
+import { dueOperations, IN_MEMORY_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
 import {
   CLEAR,
   checkVersion,
@@ -193,6 +200,26 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.stored.set(key, isPlain ? value : this.kept(value, at), at.position, deadline);
     this.indexes?.set(key, () => this.decoded(keep(value)));
     return true;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<K>): number {
+    return mapGrowth(operation, this.stored, () => this.hasEffect(operation), IN_MEMORY_SIZES);
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.stored.size;
+  }
+
+  /** @internal */
+  protected [NEXT_DEADLINE](): number {
+    return nextDeadline(this.stored);
+  }
+
+  /** @internal */
+  protected [DUE_OPERATIONS](now: number, count: number): [K, Operation<K>][] {
+    return dueOperations(this.stored, now, count);
   }
 
   /** An entry in a checkpoint. Its deadline, if it has one, is added at the end. */

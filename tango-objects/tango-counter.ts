@@ -4,6 +4,7 @@ import { TangoError } from '../actors/tango-error.ts';
 import { checkStoredNumber } from '../actors/unknown-format.ts';
 import { checkInteger } from '../runtime/log/arguments.ts';
 import { ReplicatedObject } from '../runtime/objects/base/replicated-object.ts';
+import { GROWTH_OF } from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 
 /**
@@ -79,6 +80,11 @@ export class TangoCounter extends ReplicatedObject<number> {
     }
     this.#value = sum;
     return sum;
+  }
+
+  /** @internal The sum takes at most nine bytes. */
+  protected [GROWTH_OF](): number {
+    return 0;
   }
 
   protected checkpoint(): unknown {

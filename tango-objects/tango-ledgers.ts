@@ -16,6 +16,15 @@ import type { FrozenState, Restoring } from '../runtime/objects/base/object-stat
 import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
+import {
+  ALWAYS_ALLOWED,
+  ELEMENT_COUNT,
+  elementSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+  logValueSize,
+  TYPICAL_POSITION,
+} from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
 import { CountedTree } from './counted-tree.ts';
@@ -113,6 +122,8 @@ export class TangoLedgers extends SlicedObject<Operation> {
   /** In the order of their numbers. */
   #ledgers = new KeyedMap<number, Ledger>();
   #created = 0;
+  /** The number of entries in all ledgers. */
+  #entryCount = 0;
   /** Ledgers of an earlier epoch are in a checkpoint or below a trial, and not changed in place. */
   #epoch = 0;
 
@@ -255,17 +266,44 @@ export class TangoLedgers extends SlicedObject<Operation> {
     switch (operation[0]) {
       case APPEND:
         if (operation[2] !== ledger.writer) return undefined;
+        this.#entryCount++;
         return this.#own(number, ledger).entries.push(at) - 1;
       case SEAL:
         this.#ledgers.set(number, { ...ledger, writer: undefined });
         return ledger.entries.length - 1;
       case DELETE:
+        this.#entryCount -= ledger.entries.length;
         return this.#ledgers.delete(number);
       case RELOCATE:
         // An entry never changes, so one place is as good as another.
         this.#own(number, ledger).entries.set(operation[2], at);
         return undefined;
     }
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation): number {
+    OPERATIONS.check(operation);
+    switch (operation[0]) {
+      case CREATE:
+        return elementSize([this.#created, operation[1]]);
+      case APPEND: {
+        if (!this.hasEffect(operation)) return 0;
+        const saved: Saved = [operation[1], TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
+        return elementSize(saved) + logValueSize(operation[1], operation);
+      }
+      case SEAL:
+        return ALWAYS_ALLOWED;
+      case DELETE:
+        return this.#ledgers.has(operation[1]) ? FREES_UNKNOWN : ALWAYS_ALLOWED;
+      case RELOCATE:
+        return 0;
+    }
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#entryCount;
   }
 
   protected freeze(): FrozenState {
@@ -276,6 +314,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   protected restoring(): Restoring {
     const ledgers = new KeyedMap<number, Ledger>();
+    let entryCount = 0;
     const take = (saved: Saved): void => {
       checkStoredArray('state', 'ledgers', saved, SAVED_LEDGER_LENGTH);
       if (saved.length === 2) return ledgers.set(saved[0], { writer: saved[1], ...EMPTY });
@@ -283,11 +322,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
       const [number, position, index, update, from] = saved;
       const { entries } = this.#own(number, ledgers.get(number) as Ledger, ledgers);
       entries.push({ position, index, update, from });
+      entryCount++;
     };
     return restoringState('ledgers', 1, take, (created: number) => {
       checkStoredNumber('state', 'ledgers', created);
       this.#created = created;
       this.#ledgers = ledgers;
+      this.#entryCount = entryCount;
     });
   }
 
@@ -304,10 +345,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   protected override tryOut(): Undo {
     const created = this.#created;
+    const entryCount = this.#entryCount;
     const undo = this.#ledgers.tryOut();
     this.#epoch++;
     return nestable(() => {
       undo();
+      this.#entryCount = entryCount;
       this.#created = created;
       // What was made on trial shares nodes with what was there before.
       this.#epoch++;

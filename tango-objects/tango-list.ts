@@ -6,6 +6,15 @@ import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
+import {
+  ALWAYS_ALLOWED,
+  ELEMENT_COUNT,
+  elementSize,
+  elementsSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+  overwriteGrowth,
+} from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { CountedTree } from './counted-tree.ts';
 import type { ListChange } from './described-changes.ts';
@@ -245,6 +254,23 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
       default:
         return this.#makeAt(operation);
     }
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<T>): number {
+    OPERATIONS.check(operation);
+    if (operation[0] === APPEND) return elementsSize(operation.slice(1));
+    if (operation[0] === CLEAR) return FREES_UNKNOWN;
+    const [kind, index, value] = operation;
+    if (!this.#isWithin(operation)) return kind === DELETE ? ALWAYS_ALLOWED : 0;
+    if (kind === INSERT) return elementSize(value);
+    const before = contentOf(this.#elements.at(index));
+    return kind === SET ? overwriteGrowth(before, value) : -elementSize(before);
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#elements.length;
   }
 
   protected freeze(): FrozenState {

@@ -5,10 +5,12 @@ import { checkStoredArray } from '../actors/unknown-format.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState } from '../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
+import { GROWTH_OF } from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { isSamePlace } from '../runtime/objects/records/log-reference.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { closable } from './lazy-iterator.ts';
+import { inLogSizes, mapGrowth } from './map-growth.ts';
 import { MAP_OPERATIONS, type Operation, RELOCATE, type Relocate } from './map-operation.ts';
 import type { IndexName } from './map-options.ts';
 import type { StoredEntry } from './map-view.ts';
@@ -75,6 +77,12 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     const [, key, , position, index, update] = operation;
     this.#places.move(key, { position, index, update, from: position }, at);
     return undefined;
+  }
+
+  /** @internal Reads the old value from the log. */
+  protected override [GROWTH_OF](operation: Operation<K>): number {
+    const sizes = inLogSizes((kept) => this.tryOperationAt((kept as KeptPlace<K>).at));
+    return mapGrowth(operation, this.stored, () => this.hasEffect(operation), sizes);
   }
 
   protected override kept(_value: unknown, at: ApplyContext): ApplyContext {

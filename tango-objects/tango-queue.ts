@@ -6,6 +6,14 @@ import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
+import {
+  ALWAYS_ALLOWED,
+  ELEMENT_COUNT,
+  elementSize,
+  elementsSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+} from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import { contentOf, type Kept, keep, ownCopyOf, shown } from './kept-value.ts';
 import { END, LazyIterator } from './lazy-iterator.ts';
@@ -177,6 +185,20 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
         this.#release();
         return undefined;
     }
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<T>): number {
+    OPERATIONS.check(operation);
+    if (operation[0] === PUSH) return elementsSize(operation.slice(1));
+    if (operation[0] === CLEAR) return FREES_UNKNOWN;
+    if (this.#head === this.#tail) return ALWAYS_ALLOWED;
+    return -elementSize(contentOf(this.#elements[this.#head - this.#first]));
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#tail - this.#head;
   }
 
   /** The number of the first element, then the elements. */

@@ -2,6 +2,7 @@
 
 import { unknownFormat } from '../actors/unknown-format.ts';
 import { ReplicatedObject } from '../runtime/objects/base/replicated-object.ts';
+import { GROWTH_OF, overwriteGrowth } from '../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../runtime/objects/base/trials.ts';
 import type { RegisterChange } from './described-changes.ts';
 import { contentOf, type Kept, keep, shown } from './kept-value.ts';
@@ -63,6 +64,12 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
     if (!this.hasEffect(operation)) return false;
     this.#value = keep(operation[0]);
     return true;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<T>): number {
+    checkOperation(operation);
+    return this.hasEffect(operation) ? overwriteGrowth(contentOf(this.#value), operation[0]) : 0;
   }
 
   protected checkpoint(): unknown {

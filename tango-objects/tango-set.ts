@@ -4,6 +4,13 @@ import { checkFunction } from '../runtime/log/arguments.ts';
 import type { FrozenState, Restoring } from '../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../runtime/objects/base/operation-table.ts';
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
+import {
+  ALWAYS_ALLOWED,
+  ELEMENT_COUNT,
+  elementSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+} from '../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../runtime/objects/base/trials.ts';
 import type { SetChange } from './described-changes.ts';
 import { guarded } from './kept-value.ts';
@@ -127,6 +134,20 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
         this.#members.set(operation[1], undefined);
         return true;
     }
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<T>): number {
+    OPERATIONS.check(operation);
+    if (operation[0] === CLEAR) return FREES_UNKNOWN;
+    const [kind, value] = operation;
+    if (kind === ADD) return this.#members.has(value) ? 0 : elementSize(value);
+    return this.#members.has(value) ? -elementSize(value) : ALWAYS_ALLOWED;
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#members.size;
   }
 
   protected freeze(): FrozenState {

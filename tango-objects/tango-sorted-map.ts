@@ -3,6 +3,7 @@ import { checkStoredFields } from '../actors/unknown-format.ts';
 import { invalid } from '../runtime/log/arguments.ts';
 import type { ObjectBinding } from '../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../runtime/objects/base/player.ts';
+import { GROWTH_OF } from '../runtime/objects/base/state-growth.ts';
 import { guarded } from './kept-value.ts';
 import { compareKeys, orderedKey } from './key-order.ts';
 import {
@@ -150,6 +151,11 @@ export class TangoSortedMap<
     before.place = from;
     while (before.place < to && before.advance(TIMELESS)) this.indexes?.delete(before.key);
     return undefined;
+  }
+
+  /** @internal Declares that the inherited estimate also covers the apply() of this class. */
+  protected override [GROWTH_OF](operation: Operation<K>): number {
+    return super[GROWTH_OF](operation);
   }
 
   #ranksOf([, range, now]: ClearRange): [from: number, to: number] {

@@ -88,6 +88,10 @@ export class JobEntries<T> {
   /** The entry that was last read or set. Each step of a job reads its entry several times. */
   #recent: JobEntry<T> | undefined;
 
+  get size(): number {
+    return this.#rows.size;
+  }
+
   get(key: string): JobEntry<T> | undefined {
     if (this.#recent?.key === key) return this.#recent;
     const rows = this.#rows;

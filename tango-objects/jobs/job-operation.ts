@@ -28,6 +28,9 @@ export const LEAVE = 16;
 export const RECOVER = 17;
 export const UNFLAG_THREADS = 18;
 
+/** How many jobs of a dead thread are recovered in one change. */
+export const RECOVERED_AT_ONCE = 256;
+
 /** The maximum length of each operation, including its code. A longer operation is unknown. */
 export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> = {
   [ADD]: 8,

@@ -37,13 +37,15 @@ export function* encodeStates<T>(
 ): Iterable<unknown> {
   yield [added, failures, ...[...paused].flat()];
   if (flags.size > 0) yield { flags: [...flags].flat() };
-  for (const job of jobs) {
-    const { key, number, attempt, worker, next, error, failure, wasReleased, isolation } = job;
-    const own = encodeNext(job, job.plannedAt);
-    const state = [key, number, attempt, worker, error, failure, own, next && encodeNext(next)];
-    if (isolation === undefined) yield wasReleased ? [...state, true] : state;
-    else yield [...state, wasReleased, isolation.sharedCrashes, isolation.hasJoined];
-  }
+  for (const job of jobs) yield encodeJob(job);
+}
+
+export function encodeJob<T>(job: JobEntry<T>): unknown[] {
+  const { key, number, attempt, worker, next, error, failure, wasReleased, isolation } = job;
+  const own = encodeNext(job, job.plannedAt);
+  const state = [key, number, attempt, worker, error, failure, own, next && encodeNext(next)];
+  if (isolation === undefined) return wasReleased ? [...state, true] : state;
+  return [...state, wasReleased, isolation.sharedCrashes, isolation.hasJoined];
 }
 
 /** Throws ERR_UNSUPPORTED for an element that this version does not know. */

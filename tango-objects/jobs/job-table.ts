@@ -40,6 +40,10 @@ export class JobTable<T> {
   /** On trial: what each change has replaced. */
   #replaced: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
 
+  get size(): number {
+    return this.#jobs.size;
+  }
+
   get waiting(): number {
     return this.#scheduled.size + this.#immediate.size + this.#isolated.size;
   }

@@ -14,6 +14,7 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
+import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
 import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import {
@@ -27,6 +28,7 @@ import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { shown } from '../kept-value.ts';
 import type { Job } from './job.ts';
 import { publishFailure } from './job-failure.ts';
+import { jobsGrowth } from './job-growth.ts';
 import {
   COMPLETE,
   DELETE,
@@ -36,6 +38,7 @@ import {
   type Operation,
   PAUSE,
   RECOVER,
+  RECOVERED_AT_ONCE,
   STOP_THREADS,
   SUBMIT,
   type Submit,
@@ -61,8 +64,6 @@ import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 const TAKING = 'taking';
 /** The conflict key of a job, which never equals TAKING. */
 const keyOf = (key: string): string => `job ${key}`;
-/** How many jobs of a dead thread are recovered in one change. */
-const RECOVERED_AT_ONCE = 256;
 const WORKERS_MAX = 10_000;
 const STATES = ['waiting', 'running', 'failed'] as const;
 
@@ -298,6 +299,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
         this.#sessions?.watch(this);
     }
     return result;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<T>): number {
+    return jobsGrowth(this.#table, operation);
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#table.size;
   }
 
   protected freeze(): FrozenState {

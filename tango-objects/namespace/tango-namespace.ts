@@ -8,6 +8,7 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
+import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/trials.ts';
 import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
@@ -25,6 +26,7 @@ import {
   type NodeChange,
   setOf,
 } from './node-changes.ts';
+import { namespaceGrowth } from './node-growth.ts';
 import { existence, namesKey, nodeKey, numbersKey, readBy, touchedBy } from './node-keys.ts';
 import {
   ANY_VERSION,
@@ -265,6 +267,16 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (result instanceof Refusal || position === ON_TRIAL) return result;
     for (const event of events) this.#watches.tell(event);
     return result;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation): number {
+    return namespaceGrowth(operation, this.#context());
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.#tree.size;
   }
 
   /** Nodes are replaced, never changed. */

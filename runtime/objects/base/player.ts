@@ -23,4 +23,16 @@ export interface Player {
   frozenReferences?(): FrozenReferences | undefined;
   /** The update that puts the one at `at` into the log again; undefined: it is not known here. */
   relocated?(update: Update, at: LogReference): Update | undefined;
+  /**
+   * Estimates by how many bytes the update would grow the encoded state of the current view; see
+   * state-growth.ts. undefined: unknown, as for a class of the application or a failed view. May read a value
+   * from the log, so it must not be called in apply() or in a transaction body.
+   */
+  growthOf?(update: Update): number | undefined;
+  /** The number of elements in the view, without catching up. O(1). undefined: it is not a collection. */
+  count?(): number | undefined;
+  /** The earliest expiry deadline in the view; Infinity if there is none. */
+  nextDeadline?(): number;
+  /** Up to `count` updates, each of which expires one entry whose deadline is at most `now`. */
+  dueUpdates?(now: number, count: number): Update[];
 }

@@ -24,6 +24,8 @@ import {
 } from './object-state.ts';
 import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
+import { dueUpdates, estimateGrowth } from './size-hooks.ts';
+import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
 import { notApplied, notRestored } from './view-failures.ts';
 
@@ -48,6 +50,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   constructor(binding: ObjectBinding) {
     this.#binding = binding;
     this.name = binding.name;
+    const hooks = this as SizeHooks;
     binding.bind({
       writer: undefined,
       apply: this.#play,
@@ -58,6 +61,10 @@ export abstract class ReplicatedObject<Operation = unknown> {
       references: () => this.references?.() ?? [],
       frozenReferences: () => this.#frozenReferences(),
       relocated: (update, at) => this.#relocated(update, at),
+      growthOf: (update) => (this.#failure ? undefined : estimateGrowth(hooks, update)),
+      count: () => hooks[ELEMENT_COUNT]?.(),
+      nextDeadline: () => hooks[NEXT_DEADLINE]?.() ?? Number.POSITIVE_INFINITY,
+      dueUpdates: (now, count) => dueUpdates(hooks, binding.id, now, count),
       failure: () => this.#failure,
       fail: (error) => {
         this.#failure ??= error;

@@ -12,6 +12,14 @@ import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import type { ApplyContext } from '../base/player.ts';
 import { ReplicatedObject } from '../base/replicated-object.ts';
+import {
+  ALWAYS_ALLOWED,
+  elementSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+  OBJECT_BYTES,
+  TYPICAL_POSITION,
+} from '../base/state-growth.ts';
 import { type Durability, Line, type Position, type StreamId } from '../records/log.ts';
 import { ON_TRIAL } from '../records/log-reference.ts';
 import { nextIn, type ObjectId } from '../records/record.ts';
@@ -132,6 +140,16 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     this.entries.set(name, entry);
     this.#objects.set(id, { name, ...entry });
     return entry;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: NamedObject | Drop): number {
+    if ('drop' in operation)
+      return this.entries.has(operation.drop) ? FREES_UNKNOWN : ALWAYS_ALLOWED;
+    const { name, ...fields } = operation;
+    if (this.entries.has(name)) return 0;
+    const entry = { id: FIRST_OBJECT_ID + this.#streams, since: TYPICAL_POSITION, ...fields };
+    return elementSize([name, entry]) + OBJECT_BYTES;
   }
 
   protected checkpoint(): State {

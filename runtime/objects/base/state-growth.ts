@@ -1,0 +1,80 @@
+/**
+ * Estimates how a change alters the encoded size of an object's state, without applying the change. The cost
+ * depends on the operation and the element it touches, never on the size of the object.
+ */
+import { encoded } from '../values/value-codec.ts';
+import { Role } from '../values/value-encoder.ts';
+
+/** What an object costs in a checkpoint in addition to its state. */
+export const OBJECT_BYTES = 200;
+/** A value that is stored only in the log counts with this share of its record's bytes. */
+export const LOG_VALUE_WEIGHT = 2 / 3;
+/** The growth of an operation that must pass the size limit although it may free nothing. */
+export const ALWAYS_ALLOWED = -1;
+/** The growth of a bulk removal whose size is too expensive to compute. */
+export const FREES_UNKNOWN = Number.NEGATIVE_INFINITY;
+
+/** Stands in for log positions in estimates, because a change has no position yet. Takes five bytes. */
+export const TYPICAL_POSITION = 2 ** 20;
+
+/** The bytes of an update record with one key, excluding the key and the operation. */
+const RECORD_HEADER_BYTES = 17;
+/** Property names beyond this size are probably data, as in a dictionary, and differ between elements. */
+const SHARED_NAMES_BYTES_MAX = 256;
+
+/** @internal The hooks are keyed by symbols, so that they cannot collide with an application's methods. */
+export const GROWTH_OF = Symbol();
+/** @internal */
+export const ELEMENT_COUNT = Symbol();
+/** @internal */
+export const NEXT_DEADLINE = Symbol();
+/** @internal */
+export const DUE_OPERATIONS = Symbol();
+
+/** @internal What built-in objects implement for the corresponding methods of Player. */
+export interface SizeHooks {
+  /** A built-in class that overrides apply() must override this method too: see canEstimateGrowth(). */
+  [GROWTH_OF]?(operation: unknown): number;
+  [ELEMENT_COUNT]?(): number;
+  [NEXT_DEADLINE]?(): number;
+  [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];
+}
+
+/** An estimate is valid only for the apply() of the same class: a subclass may store anything. */
+export function canEstimateGrowth(object: object): boolean {
+  let owner = object;
+  while (!Object.hasOwn(owner, 'apply')) owner = Object.getPrototypeOf(owner);
+  return Object.hasOwn(owner, GROWTH_OF);
+}
+
+/** The size of a value that is encoded by itself. */
+export function encodedSize(value: unknown, role: Role = Role.VALUE): number {
+  const { start, end } = encoded(value, 'a value', role, 0);
+  return end - start;
+}
+
+/**
+ * The size of an element in a slice of a state. A slice stores each list of property names once, so this
+ * assumes that an earlier element has the same names, and measures the second of two copies.
+ */
+export function elementSize(element: unknown): number {
+  const once = encodedSize([element], Role.SLICE);
+  const repeated = encodedSize([element, element], Role.SLICE) - once;
+  return Math.max(repeated, once - 1 - SHARED_NAMES_BYTES_MAX);
+}
+
+/** The total size of these elements in slices. */
+export function elementsSize(elements: readonly unknown[]): number {
+  return elements.reduce<number>((sum, element) => sum + elementSize(element), 0);
+}
+
+/** The growth when one value replaces another: exactly 0 if their encoded sizes are equal. */
+export function overwriteGrowth(before: unknown, after: unknown): number {
+  return encodedSize(after) - encodedSize(before);
+}
+
+/** The weighted size of the record that stores a value only in the log. */
+export function logValueSize(key: unknown, operation: unknown): number {
+  const bytes = RECORD_HEADER_BYTES + encodedSize(key) + encodedSize(operation);
+  return Math.ceil(LOG_VALUE_WEIGHT * bytes);
+}

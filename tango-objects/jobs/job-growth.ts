@@ -1,0 +1,61 @@
+/** How the operations of a TangoJobs change the size of its state. Only adding a job can hit the limit. */
+import {
+  ALWAYS_ALLOWED,
+  elementSize,
+  overwriteGrowth,
+} from '../../runtime/objects/base/state-growth.ts';
+import { contentOf } from '../kept-value.ts';
+import { type JobEntry, newJob } from './job-entry.ts';
+import {
+  ADD,
+  COMPLETE,
+  checkOperation,
+  DELETE,
+  type Operation,
+  SUBMIT,
+  type Submit,
+} from './job-operation.ts';
+import { runIn } from './job-rules.ts';
+import { following, submitted, withSuccessor } from './job-schedule.ts';
+import { encodeJob } from './job-state.ts';
+import type { JobTable } from './job-table.ts';
+
+export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): number {
+  checkOperation(operation);
+  switch (operation[0]) {
+    case SUBMIT:
+      return submitGrowth(table, operation);
+    case ADD: {
+      const [, key, data, dueAt, ...options] = operation;
+      return submitGrowth(table, [SUBMIT, key, data, dueAt, 0, ...options]);
+    }
+    case DELETE: {
+      const job = table.get(operation[1]);
+      return job === undefined ? ALWAYS_ALLOWED : -jobSize(job);
+    }
+    case COMPLETE: {
+      const job = table.runningJob(runIn(operation));
+      if (job === undefined) return ALWAYS_ALLOWED;
+      // A successor or the next repetition takes the job's place.
+      const next = following(job, operation[5]);
+      const remaining = next === undefined ? 0 : jobSize(newJob(job.key, job.number, next));
+      return Math.min(remaining - jobSize(job), ALWAYS_ALLOWED);
+    }
+    default:
+      return ALWAYS_ALLOWED;
+  }
+}
+
+function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {
+  const [, key, data] = operation;
+  const job = table.get(key);
+  if (job === undefined) return jobSize(newJob(key, table.size, submitted(operation, undefined)));
+  if (job.worker !== undefined && job.next === undefined) {
+    return jobSize(withSuccessor(job, submitted(operation, job))) - jobSize(job);
+  }
+  return overwriteGrowth(contentOf((job.next ?? job).data), data);
+}
+
+function jobSize<T>(job: JobEntry<T>): number {
+  return elementSize(encodeJob(job));
+}

@@ -1,0 +1,61 @@
+/** How the operations of a namespace change the size of its state. */
+import {
+  ALWAYS_ALLOWED,
+  elementSize,
+  FREES_UNKNOWN,
+  overwriteGrowth,
+  TYPICAL_POSITION,
+} from '../../runtime/objects/base/state-growth.ts';
+import {
+  CHECK,
+  CREATE,
+  changeNode,
+  checkOperation,
+  DELETE,
+  END_SESSION,
+  MULTI,
+  type NodeContext,
+  type NodeOperation,
+  type Operation,
+  Refusal,
+  SET,
+} from './node-operations.ts';
+import { newNode, type TreeNode } from './node-tree.ts';
+
+/** `context` must not deliver events. Its tree is changed on trial, and restored before this returns. */
+export function namespaceGrowth(operation: Operation, context: NodeContext): number {
+  checkOperation(operation);
+  if (operation[0] === END_SESSION) {
+    const [firstNode] = context.tree.heldBy(operation[1]);
+    return firstNode === undefined ? ALWAYS_ALLOWED : FREES_UNKNOWN;
+  }
+  const changes = operation[0] === MULTI ? operation[1] : [operation];
+  // Each change of a multi sees the changes before it, as in hasEffect().
+  const growth = context.tree.tried(() => applyAndMeasure(changes, context));
+  if (growth !== undefined) return growth;
+  const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
+  return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
+}
+
+/** Returns undefined if one of the changes is refused. */
+function applyAndMeasure(
+  changes: readonly NodeOperation[],
+  context: NodeContext,
+): number | undefined {
+  const { tree } = context;
+  let growth = 0;
+  for (const change of changes) {
+    const before = tree.get(change[1]) as TreeNode;
+    const result = changeNode(change, context);
+    if (result instanceof Refusal) return undefined;
+    if (change[0] === CREATE) growth += nodeSize(tree.get(result as string) as TreeNode);
+    else if (change[0] === SET) growth += overwriteGrowth(before.data, change[2]);
+    else if (change[0] === DELETE) growth -= nodeSize(before);
+  }
+  return growth;
+}
+
+/** Ignores the node's own positions, so that deleting a node frees exactly what creating it has cost. */
+function nodeSize({ path, data, owner, ctime }: TreeNode): number {
+  return elementSize(newNode(path, data, owner, TYPICAL_POSITION, ctime));
+}
