@@ -188,8 +188,8 @@ actorSystem('notices a killed thread: tells, marks, retires, and does not replac
   const incarnation = one.memory.threads.incarnation(2);
   const { chunks } = one.memory.unit(1);
   const free = chunks.freeCount();
-  const held = chunks.lease(incarnation, 64, false);
-  const others = chunks.lease(one.memory.threads.incarnation(1), 64, false, held + 1);
+  const held = chunks.lease(incarnation, 64);
+  const others = chunks.lease(one.memory.threads.incarnation(1), 64, held + 1);
   const version = one.memory.threads.membershipVersion();
   const pending = system.stats();
   await within(DEADLINE_MS, 'the kill', system.kill(2));

@@ -25,7 +25,7 @@ function fresh(): { memory: LogMemory; steps: OneSided } {
   };
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 64 }));
   memory.sequencer.setBuilt(1);
-  const capacity = { limit: () => 100, urgentLimit: () => 100 };
+  const capacity = { limit: () => 100 };
   const sequencer = new SequencerSteps(memory.sequencer, capacity, INCARNATION);
   return { memory, steps: new OneSided(memory, sequencer) };
 }

@@ -118,8 +118,8 @@ registering('takes back index and chunks of a thread that leaves, and of no othe
   const [leaver, stayer] = [await register(registrar.address), await register(registrar.address)];
   const { chunks } = memory.unit(1);
   const free = chunks.freeCount();
-  const left = chunks.lease(leaver.registration.incarnation, 64, false);
-  chunks.lease(stayer.registration.incarnation, 64, false, left + 1);
+  const left = chunks.lease(leaver.registration.incarnation, 64);
+  chunks.lease(stayer.registration.incarnation, 64, left + 1);
   assert.is(chunks.freeCount(), free - 2);
   await leaver.leave();
   await leaver.leave();

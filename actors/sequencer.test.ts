@@ -41,7 +41,7 @@ interface Request {
   readonly value?: number;
 }
 
-const ROOMY: LogCapacity = { limit: () => 2 ** 40, urgentLimit: () => 2 ** 40 };
+const ROOMY: LogCapacity = { limit: () => 2 ** 40 };
 
 function builtMemory(k: number, streamsMax: number): SequencerMemory {
   const memory = new SequencerMemory(allocateSequencer({ backpointers: k, streamsMax }));
@@ -149,7 +149,7 @@ sequencer('raises the tail before the token leaves', () => {
 sequencer('goes on above the tail that its memory holds', () => {
   const bench = new Bench();
   bench.memory.setTail(2 ** 40);
-  bench.serveWith({ limit: () => 2 ** 41, urgentLimit: () => 2 ** 41 });
+  bench.serveWith({ limit: () => 2 ** 41 });
   assert.is(bench.next([3]).position, 2 ** 40);
   assert.equal(bench.header(bench.next([3])), [3, [2 ** 40], true]);
 });
@@ -242,7 +242,6 @@ sequencer('enters under its incarnation and leaves the lock free, whatever it an
       owners.push(bench.memory.lockOwner());
       return 2;
     },
-    urgentLimit: () => 2,
   });
   const outcomes = [1, 2, 3].map(() => {
     const { outcome } = bench.next();
@@ -271,7 +270,7 @@ sequencer('gives two threads that take its steps one order of positions and stre
 });
 
 sequencer('is full at the limit, save for urgent entries, which stop at theirs', () => {
-  const bench = new Bench(4, { limit: () => 2, urgentLimit: () => 3 });
+  const bench = new Bench(4, { limit: () => 2 });
   assert.equal([bench.next().outcome, bench.next().outcome], [OK, OK]);
   assert.is(bench.next([7]).outcome, FULL);
   assert.is(bench.memory.tail(), 2);
@@ -285,7 +284,7 @@ sequencer('is full at the limit, save for urgent entries, which stop at theirs',
 
 sequencer('grants again when a trim has moved the limit', () => {
   let limit = 1;
-  const bench = new Bench(4, { limit: () => limit, urgentLimit: () => limit });
+  const bench = new Bench(4, { limit: () => limit });
   bench.next();
   assert.is(bench.next().outcome, FULL);
   limit = 2;
@@ -298,7 +297,7 @@ sequencer('asks for the limit only when it has come to the last one it saw', () 
     asked++;
     return 50;
   };
-  const bench = new Bench(4, { limit, urgentLimit: limit });
+  const bench = new Bench(4, { limit });
   for (let i = 0; i < 50; i++) bench.next();
   assert.is(asked, 1);
 });

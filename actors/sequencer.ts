@@ -25,7 +25,7 @@ export const JOURNAL_ENDED = 36;
 /** The store was deleted or replaced while it was open. */
 export const STORE_REPLACED = 37;
 
-/** `value` of SEQUENCER_NEXT: the entry may use the headroom of a full log. */
+/** `value` of SEQUENCER_NEXT: the entry frees space, so it is accepted on a full disk. */
 export const URGENT = 1;
 
 /** `value` of SEQUENCER_SEAL: nothing is served before the state was built for a later epoch. */
@@ -34,10 +34,9 @@ export const REPLACED = 1;
 /** Looks at a taken lock before the answer is SEQUENCER_BUSY: about ten times the longest step. */
 const LOCK_ATTEMPTS_MAX = 200;
 
-/** First position the log has no room for, and the one kept for urgent entries. */
+/** The first position for which the storage units have no slot. */
 export interface LogCapacity {
   limit(): number;
-  urgentLimit(): number;
 }
 
 export class SequencerSteps {
@@ -105,12 +104,13 @@ export class SequencerSteps {
     const refused = this.#refused();
     // What makes room on the disk has to be written there first.
     if (refused !== 0 && !(urgent && refused === DISK_FULL)) return refused;
+    if (this.#isKept && this.#memory.isPaused()) return SEQUENCER_BUSY;
     if (epoch === this.#limitEpoch && tail < this.#limitSeen) return SlotOutcome.OK;
     const limit = this.#capacity.limit();
     const kept = this.#memory.grantLimit();
     this.#limitSeen = Math.min(limit, kept);
     this.#limitEpoch = epoch;
-    if (tail >= limit && !(urgent && tail < this.#capacity.urgentLimit())) return SlotOutcome.FULL;
+    if (tail >= limit) return SlotOutcome.FULL;
     return tail < kept ? SlotOutcome.OK : SEQUENCER_BUSY;
   }
 

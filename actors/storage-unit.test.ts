@@ -19,7 +19,6 @@ const SIZES: UnitSizes = {
   slotCount: 64,
   chunkBytes: 16 * 1024,
   chunkCount: 4,
-  headroomChunks: 1,
 };
 const UNIT: ActorId = 0x1000;
 const CLIENT: ActorId = 0x8001;
@@ -370,7 +369,7 @@ storageUnit('moves the watermark behind what is trimmed one by one, without a ga
 storageUnit('reclaims what is trimmed only after every thread in flight has left', () => {
   const bench = new Bench();
   const { slots, chunks } = bench.memory;
-  const chunk = chunks.lease(1, 64, false);
+  const chunk = chunks.lease(1, 64);
   chunks.setUsedLimit(chunk, 3);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
@@ -419,7 +418,7 @@ storageUnit('reuses the slots of a lap that was trimmed', () => {
 storageUnit('finishes the reclaim of a predecessor that died after the trim', () => {
   const bench = new Bench();
   const { slots, chunks } = bench.memory;
-  const chunk = chunks.lease(1, 64, false);
+  const chunk = chunks.lease(1, 64);
   chunks.setUsedLimit(chunk, 4);
   chunks.retire(chunk);
   bench.ask(UNIT_WRITE, 0);
@@ -485,7 +484,7 @@ storageUnit('reclaims nothing of a memory that was wiped while it waited', () =>
   announce(bench.threads, ANNE);
   bench.ask(UNIT_TRIM_PREFIX, 40);
   bench.memory.wipe(10, 3);
-  const chunk = bench.memory.chunks.lease(1, 64, false);
+  const chunk = bench.memory.chunks.lease(1, 64);
   bench.memory.chunks.setUsedLimit(chunk, 20);
   bench.memory.chunks.retire(chunk);
   leave(bench.threads, ANNE);

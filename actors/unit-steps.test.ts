@@ -15,7 +15,7 @@ const unitSteps = suite('unit steps');
 
 function freshUnit(): UnitMemory {
   const sizes = { streamHeaderWords: 3, slotCount: SLOTS, chunkBytes: 1024, chunkCount: 4 };
-  return new UnitMemory(allocateUnit({ ...sizes, headroomChunks: 1 }));
+  return new UnitMemory(allocateUnit({ ...sizes }));
 }
 
 const reply = new Message();
@@ -48,7 +48,6 @@ unitSteps('is the same for every thread: the state is in the memory alone', () =
     slotCount: SLOTS,
     chunkBytes: 1024,
     chunkCount: 4,
-    headroomChunks: 1,
   });
   const [one, other] = [new UnitMemory(buffer), new UnitMemory(buffer)];
   assert.is(serve(one, UNIT_WRITE, 5).outcome, OK);

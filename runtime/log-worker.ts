@@ -44,7 +44,11 @@ async function start(): Promise<void> {
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
   const journaling = isJournal ? await import('./journal/journaling.ts') : undefined;
   const gatewaying = isGateway ? await import('./cluster/gateway.ts') : undefined;
+  const hasClient = isHousekeeper || isJournal;
+  const reading =
+    hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
+    reading?.readFromStore(memory);
     const hosted =
       journaling?.journalOn(data, memory, flight) ??
       gatewaying?.gatewayOn(data, memory, flight) ??

@@ -28,6 +28,7 @@ import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
 import type { LogThreadData } from './log-worker.ts';
+import { verifyState } from './objects/checkpoints/state-start.ts';
 import { allocateOrAdvise } from './options/log-allocation.ts';
 import {
   checkLink,
@@ -145,8 +146,8 @@ export async function openWith<T extends Tango>(
   const watch = newAddress();
   const supervision = new Supervision(memory);
   const extra = { times, watch, directory, store: store?.file, cluster: store?.cluster };
-  // On the direct link the owner takes all steps itself, and begins at once. But the actors give back what is
-  // trimmed: a small log could be full before they are there.
+  // On the direct link the owner takes all steps itself, and begins at once. But the actors reclaim what is
+  // trimmed: a small log could run out of slots before they have started.
   const waits = kind !== 'direct' || store !== undefined || checked.logBytes < WAITED_BYTES;
   const system = await ActorSystem.start<LogThreadData>(
     {
@@ -172,6 +173,8 @@ export async function openWith<T extends Tango>(
     link.client.needsActors = system.begin;
     // As after a failover: what was read says what the next entries of each stream follow.
     if (store !== undefined) await link.run(buildSequencer(link.client, new Deadline(link.client)));
+    // BEFORE the first write to the store.
+    if (checked.hasWindow) await link.run(verifyState(link.client));
     const shared = { buffers, link: kind, times, compactAt, waitsForDisk, watch };
     const tango = new Type({
       // Other threads may outlive an owner that is a worker, and its lock on the directory.
@@ -199,7 +202,6 @@ export async function openWith<T extends Tango>(
       },
     });
     await store?.startJournal?.(link);
-    if (recovered !== undefined) await tango.settleIn();
     if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures[Figure.TOLD_EARLY] !== 0);
     return tango;
   } catch (error) {
@@ -267,6 +269,7 @@ export async function attachAs<T extends Tango>(
   const leavings: Leavings = [() => attachment.leave()];
   try {
     const memory = new LogMemory(buffers);
+    if (memory.sizes.hasWindow) (await import('./journal/file-reader.ts')).readFromStore(memory);
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times, waitsForDisk };
     const { link, watched } = await linked(own, handle.watch, handle.store, leavings);

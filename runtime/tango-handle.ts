@@ -41,6 +41,7 @@ const BUFFERS = [
   'counters',
   'views',
   'verdicts',
+  'usage',
 ] as const;
 
 /** Enough to recognise a handle, and one that went through JSON. */

@@ -15,6 +15,7 @@ import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { takeTurns } from './log/turns.ts';
+import { prepareNextOpen } from './next-open.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,
@@ -30,7 +31,6 @@ import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
 import { notOwner, type ServedBy, serving } from './served-by.ts';
-import { settleIn } from './settle-in.ts';
 import { SharedLog } from './shared-log.ts';
 import { StateSizes } from './stats/state-sizes.ts';
 import {
@@ -106,11 +106,6 @@ export class Tango implements AsyncDisposable {
     addClient(this.#waiting);
     const { isOwnerGone } = parts;
     if (isOwnerGone) pollOwnerWhileBlocked(link, this.#gate, isOwnerGone, () => this.ownerClosed());
-  }
-
-  /** @internal See settle-in.ts. */
-  settleIn(): Promise<void> {
-    return settleIn(this.#parts.link, this.#views.compaction);
   }
 
   /**
@@ -205,8 +200,8 @@ export class Tango implements AsyncDisposable {
   /**
    * Writes a checkpoint of every object into the log and resolves to the position that it covers, exclusive:
    * everything below may be forgotten, views that are opened later start from it. This happens automatically
-   * unless the log was opened with `compaction: false`. When there is little room it trims what the previous
-   * checkpoint has replaced. The event loop keeps turning meanwhile, but the result of checkpoint() of an
+   * unless the log was opened with `compaction: false`. Afterwards it trims the history beyond
+   * `historyBytes`. The event loop keeps turning meanwhile, but the result of checkpoint() of an
    * object of your own is encoded in one go. Rejects with ERR_LOG_FULL, ERR_TIMEOUT, ERR_CLOSED.
    */
   checkpoint(): Promise<number> {
@@ -428,6 +423,7 @@ export class Tango implements AsyncDisposable {
     this.stateSizes.end();
     this.#views.close();
     if (system !== undefined) memory.threads.markClosed();
+    if (system !== undefined && !this.#hasEnded) prepareNextOpen(this.#views);
     // The owner also waits for the replacement of a dead journal, which has to write the end of the log.
     const hasJournal = () => system === undefined || !isJournalMissing(memory);
     const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && hasJournal();

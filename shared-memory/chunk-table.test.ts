@@ -16,7 +16,6 @@ const SIZES: UnitSizes = {
   slotCount: 64,
   chunkBytes: 16 * 1024,
   chunkCount: 4,
-  headroomChunks: 1,
 };
 const [ANNE, BERTA] = [11, 12];
 
@@ -57,53 +56,35 @@ chunkTable('lays the chunks side by side up to the end of the buffer', () => {
 
 chunkTable('leases no chunk twice', () => {
   const { chunks } = freshTable();
-  const leased = [ANNE, BERTA, ANNE].map((tenant) => chunks.lease(tenant, 64, false));
+  const leased = [ANNE, BERTA, ANNE].map((tenant) => chunks.lease(tenant, 64));
   assert.is(new Set(leased).size, 3);
   assert.is(chunks.freeCount(), 1);
 });
 
-chunkTable('keeps the headroom for urgent entries', () => {
-  const { chunks } = freshTable();
-  for (let leased = 0; leased < 3; leased++) {
-    assert.is.not(chunks.lease(ANNE, 64, false), NO_CHUNK);
-  }
-  assert.is(chunks.lease(ANNE, 64, false), NO_CHUNK);
-  assert.is.not(chunks.lease(ANNE, 64, true), NO_CHUNK);
-  assert.is(chunks.lease(ANNE, 64, true), NO_CHUNK);
-});
-
 chunkTable('leases what is left of a chunk before it touches a free one', () => {
   const { chunks } = freshTable();
-  const first = chunks.lease(ANNE, 64, false);
+  const first = chunks.lease(ANNE, 64);
   chunks.setUsed(first, 4096);
   chunks.retire(first);
   assert.is(chunks.freeCount(), 3);
-  assert.is(chunks.lease(BERTA, SIZES.chunkBytes - 4096, false), first);
+  assert.is(chunks.lease(BERTA, SIZES.chunkBytes - 4096), first);
   assert.is(chunks.used(first), 4096);
 });
 
 chunkTable('passes over a used chunk that has too little left', () => {
   const { chunks } = freshTable();
-  const first = chunks.lease(ANNE, 64, false);
+  const first = chunks.lease(ANNE, 64);
   chunks.setUsed(first, 4096);
   chunks.retire(first);
-  const second = chunks.lease(BERTA, SIZES.chunkBytes - 4096 + 8, false);
+  const second = chunks.lease(BERTA, SIZES.chunkBytes - 4096 + 8);
   assert.is.not(second, first);
   assert.is.not(second, NO_CHUNK);
-  assert.is(chunks.lease(BERTA, 8, false), first, 'it is still there for a smaller one');
-});
-
-chunkTable('leases used chunks even when only the headroom is free', () => {
-  const { chunks } = freshTable();
-  const leased = [1, 2, 3].map(() => chunks.lease(ANNE, 64, false));
-  chunks.retire(leased[1]);
-  assert.is(chunks.lease(BERTA, 64, false), leased[1]);
-  assert.is(chunks.lease(BERTA, 64, false), NO_CHUNK);
+  assert.is(chunks.lease(BERTA, 8), first, 'it is still there for a smaller one');
 });
 
 chunkTable('reclaims a retired chunk once the watermark covers its highest address', () => {
   const { chunks } = freshTable();
-  const chunk = chunks.lease(ANNE, 64, false);
+  const chunk = chunks.lease(ANNE, 64);
   chunks.setUsed(chunk, 4096);
   chunks.setUsedLimit(chunk, 100);
   assert.is(chunks.reclaim(1000), 0, 'a leased chunk stays');
@@ -117,7 +98,7 @@ chunkTable('reclaims a retired chunk once the watermark covers its highest addre
 
 chunkTable('knows limits beyond 2^32', () => {
   const { chunks } = freshTable();
-  const chunk = chunks.lease(ANNE, 64, false);
+  const chunk = chunks.lease(ANNE, 64);
   chunks.setUsedLimit(chunk, 2 ** 40 + 1);
   chunks.retire(chunk);
   assert.is(chunks.usedLimit(chunk), 2 ** 40 + 1);
@@ -125,44 +106,12 @@ chunkTable('knows limits beyond 2^32', () => {
   assert.is(chunks.reclaim(2 ** 40 + 1), 1);
 });
 
-chunkTable('tells how many entries of a size a tenant may still take', () => {
-  const { chunks } = freshTable();
-  const quarter = SIZES.chunkBytes / 4;
-  assert.is(chunks.roomFor(ANNE, quarter, 0), 4 * SIZES.chunkBytes);
-  const chunk = chunks.lease(ANNE, 64, false);
-  chunks.setUsed(chunk, quarter + 8);
-  chunks.setUsedLimit(chunk, 7);
-  assert.is(chunks.roomFor(ANNE, quarter, 0), 3 * SIZES.chunkBytes + 2 * quarter, 'whole ones');
-  assert.is(chunks.roomFor(BERTA, quarter, 0), 3 * SIZES.chunkBytes, 'it is not hers');
-  assert.is(
-    chunks.roomFor(undefined, quarter, 0),
-    4 * SIZES.chunkBytes,
-    'as if it were not leased',
-  );
-  assert.is(chunks.roomFor(BERTA, quarter, 7), 3 * SIZES.chunkBytes, 'nor is it retired');
-  chunks.retire(chunk);
-  assert.is(chunks.roomFor(BERTA, quarter, 6), 3 * SIZES.chunkBytes + 2 * quarter);
-  assert.is(chunks.roomFor(BERTA, quarter, 7), 4 * SIZES.chunkBytes, 'once it is trimmed');
-  assert.is(chunks.headroomBytes, SIZES.chunkBytes);
-});
-
-chunkTable('has a reserve for urgent entries beyond its size', () => {
-  const { chunks } = new UnitMemory(allocateUnit({ ...SIZES, reserveChunks: 2 }));
-  assert.equal([chunks.count, chunks.reserve], [6, 2]);
-  const leased = (isUrgent: boolean): number => {
-    let count = 0;
-    while (chunks.lease(ANNE, 64, isUrgent) !== NO_CHUNK) count++;
-    return count;
-  };
-  assert.equal([leased(false), leased(true)], [3, 3]);
-});
-
 chunkTable('retires the chunks of a dead tenant, and no others', () => {
   const { chunks, words } = freshTable();
-  const ofAnne = [chunks.lease(ANNE, 64, false), chunks.lease(ANNE, 64, false)];
-  const ofBerta = chunks.lease(BERTA, 64, false);
+  const ofAnne = [chunks.lease(ANNE, 64), chunks.lease(ANNE, 64)];
+  const ofBerta = chunks.lease(BERTA, 64);
   for (const chunk of ofAnne) chunks.setUsedLimit(chunk, 7);
-  const unused = chunks.lease(ANNE, 64, true);
+  const unused = chunks.lease(ANNE, 64);
   chunks.setUsed(unused, 64);
   chunks.retireAllOf(ANNE, 1000);
   for (const chunk of ofAnne) assert.is(words[stateIndex(chunk)], ChunkState.PARTIAL);
@@ -174,11 +123,11 @@ chunkTable('retires the chunks of a dead tenant, and no others', () => {
 
 chunkTable('finishes what a reclaimer that died had begun', () => {
   const { chunks, words } = freshTable();
-  const chunk = chunks.lease(ANNE, 64, false);
+  const chunk = chunks.lease(ANNE, 64);
   chunks.setUsed(chunk, 8192);
   chunks.setUsedLimit(chunk, 7);
   words[stateIndex(chunk)] = ChunkState.RECLAIMING;
-  assert.is(chunks.lease(BERTA, 64, false) === chunk, false, 'no thread has it meanwhile');
+  assert.is(chunks.lease(BERTA, 64) === chunk, false, 'no thread has it meanwhile');
   assert.is(chunks.reclaim(7), 1);
   assert.is(words[stateIndex(chunk)], ChunkState.FREE);
   assert.is(chunks.used(chunk), 0);

@@ -18,17 +18,25 @@
  *
  * Only the unit's actor reclaims, once the watermark is at or above `used limit`. A thread may die anywhere:
  * its chunk stays leased until the supervisor retires it, and the next tenant starts above the used bytes.
+ *
+ * When no allocated chunk has space, the thread that needs one grows the buffer. The buffer never shrinks.
  */
 import { assert } from './assert.ts';
 import {
+  ALLOCATED_CHUNKS_OFFSET,
   CHUNK_BYTES_OFFSET,
   CHUNK_COUNT_OFFSET,
-  HEADROOM_CHUNKS_OFFSET,
   RECLAIMS_OFFSET,
-  RESERVE_CHUNKS_OFFSET,
   UNIT_HEADER_BYTES,
 } from './slots-layout.ts';
-import { CACHE_LINE_BYTES, LONG_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
+import {
+  CACHE_LINE_BYTES,
+  LONG_BYTES,
+  loadLong,
+  raiseWord,
+  storeLong,
+  WORD_BYTES,
+} from './words.ts';
 
 export const CHUNK_STATE_OFFSET = 0;
 export const CHUNK_RECORD_BYTES = CACHE_LINE_BYTES;
@@ -37,41 +45,42 @@ export const ChunkState = { FREE: 0, PARTIAL: -1, RECLAIMING: -2 } as const;
 export const NO_CHUNK = -1;
 
 const RECLAIMS = RECLAIMS_OFFSET / WORD_BYTES;
+const ALLOCATED = ALLOCATED_CHUNKS_OFFSET / WORD_BYTES;
+/** Each growth makes every thread create new views, so the buffer grows by a factor. */
+const GROWTH_FACTOR = 1.5;
 /** Of the first record. */
 const STATE = (UNIT_HEADER_BYTES + CHUNK_STATE_OFFSET) / WORD_BYTES;
 const USED = (UNIT_HEADER_BYTES + 4) / WORD_BYTES;
 const USED_LIMIT = (UNIT_HEADER_BYTES + 8) / LONG_BYTES;
 const RECORD_WORDS = CHUNK_RECORD_BYTES / WORD_BYTES;
 const RECORD_LONGS = CHUNK_RECORD_BYTES / LONG_BYTES;
-/** The smallest page that any system has. */
-const PAGE_WORDS = 4096 / WORD_BYTES;
 
 /** Any thread builds one on the unit's buffer. */
 export class ChunkTable {
-  /** With the reserve. */
+  /** The number of chunks that the unit can grow to. */
   readonly count: number;
   readonly chunkBytes: number;
-  /** Chunks beyond the size of the unit (UnitSizes). */
-  readonly reserve: number;
-  /** Of the chunks that are kept for urgent entries. */
-  readonly headroomBytes: number;
-  /** As many of the first chunks are for all entries. */
-  readonly #ordinary: number;
+  readonly #buffer: SharedArrayBuffer;
   readonly #words: Int32Array;
   readonly #longs: BigInt64Array;
   readonly #areaOffset: number;
+  readonly #onLease: () => void;
 
-  constructor(buffer: SharedArrayBuffer, areaOffset: number) {
-    const words = new Int32Array(buffer);
-    const headroom = words[HEADROOM_CHUNKS_OFFSET / WORD_BYTES];
+  /** `onLease` is called before a leased chunk is used: it may lie beyond the caller's views. */
+  constructor(buffer: SharedArrayBuffer, areaOffset: number, onLease = (): void => {}) {
+    const words = new Int32Array(buffer, 0, areaOffset / WORD_BYTES);
     this.count = words[CHUNK_COUNT_OFFSET / WORD_BYTES];
     this.chunkBytes = words[CHUNK_BYTES_OFFSET / WORD_BYTES];
-    this.reserve = words[RESERVE_CHUNKS_OFFSET / WORD_BYTES];
-    this.headroomBytes = headroom * this.chunkBytes;
-    this.#ordinary = this.count - headroom - this.reserve;
+    this.#buffer = buffer;
     this.#words = words;
-    this.#longs = new BigInt64Array(buffer);
+    this.#longs = new BigInt64Array(buffer, 0, areaOffset / LONG_BYTES);
     this.#areaOffset = areaOffset;
+    this.#onLease = onLease;
+  }
+
+  /** The number of chunks that the buffer has now. Never decreases. */
+  allocated(): number {
+    return Atomics.load(this.#words, ALLOCATED);
   }
 
   /** Byte offset of the chunk in the unit's buffer. */
@@ -102,17 +111,21 @@ export class ChunkTable {
   }
 
   /**
-   * Leases a chunk with room for `bytes`, searching from chunk `hint` and wrapping around; NO_CHUNK if
-   * none is left. The last chunks are for `urgent` entries only, so that checkpoints still fit a full log.
+   * Leases a chunk with space for `bytes`, searching from chunk `hint` and wrapping around. Grows the buffer
+   * if there is none. Returns NO_CHUNK if the buffer cannot grow.
    */
-  lease(tenant: number, bytes: number, urgent: boolean, hint = 0): number {
-    const first = hint < this.#ordinary ? hint : 0;
-    const end = urgent ? this.count : this.#ordinary;
-    for (let i = 0; i < end; i++) {
-      const chunk = i < this.#ordinary ? (first + i) % this.#ordinary : i;
-      if (this.#tryLease(chunk, tenant, bytes)) return chunk;
+  lease(tenant: number, bytes: number, hint = 0): number {
+    for (let first = hint; ; ) {
+      const allocated = this.allocated();
+      for (let i = 0; i < allocated; i++) {
+        const chunk = (first + i) % allocated;
+        if (!this.#tryLease(chunk, tenant, bytes)) continue;
+        this.#onLease();
+        return chunk;
+      }
+      if (!this.#tryGrow(allocated)) return NO_CHUNK;
+      first = allocated;
     }
-    return NO_CHUNK;
   }
 
   /** Gives a leased chunk back; what is left of it may be leased again. */
@@ -132,7 +145,7 @@ export class ChunkTable {
    */
   retireAllOf(tenant: number, limit: number): void {
     assert(tenant > 0, 'a tenant is an incarnation');
-    for (let chunk = 0; chunk < this.count; chunk++) {
+    for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) {
       if (!this.isLeasedBy(chunk, tenant)) continue;
       if (this.usedLimit(chunk) > limit) this.setUsedLimit(chunk, limit);
       // No entry of it was ever published, so no trim would come for it.
@@ -144,7 +157,7 @@ export class ChunkTable {
   /** Frees retired chunks whose entries are all below `watermark`; returns how many. Unit's actor only. */
   reclaim(watermark: number): number {
     let freed = 0;
-    for (let chunk = 0; chunk < this.count; chunk++) {
+    for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) {
       if (!this.#takeToReclaim(chunk, watermark)) continue;
       this.#clear(chunk);
       freed++;
@@ -155,7 +168,7 @@ export class ChunkTable {
 
   /** Frees every chunk: the unit's claimant, under the conditions of Slots.wipe. */
   wipe(): void {
-    for (let chunk = 0; chunk < this.count; chunk++) this.#clear(chunk);
+    for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) this.#clear(chunk);
     Atomics.add(this.#words, RECLAIMS, 1);
   }
 
@@ -172,42 +185,28 @@ export class ChunkTable {
     return Atomics.load(this.#words, STATE + chunk * RECORD_WORDS) === ChunkState.FREE;
   }
 
-  /** Makes the system provide memory for the bytes [start, end). Other threads may write them meanwhile. */
-  touch(chunk: number, start: number, end: number): void {
-    const offset = this.chunkOffset(chunk);
-    const first = (offset + start) / WORD_BYTES;
-    const last = (offset + Math.min(end, this.chunkBytes)) / WORD_BYTES;
-    // Not a load: a page that is read first is replaced when it is written, which interrupts all threads.
-    for (let i = first; i < last; i += PAGE_WORDS) Atomics.compareExchange(this.#words, i, 0, 0);
-  }
-
-  /** Free chunks now, headroom and reserve included. May be late. */
+  /** The number of free chunks, including those that are not allocated yet. May be out of date. */
   freeCount(): number {
-    let free = 0;
-    for (let chunk = 0; chunk < this.count; chunk++) if (this.isFree(chunk)) free++;
+    let free = this.count;
+    for (let chunk = 0, end = this.allocated(); chunk < end; chunk++)
+      if (!this.isFree(chunk)) free--;
     return free;
   }
 
-  /**
-   * Bytes that `tenant` may still take for urgent entries of `bytes` each, once every address below
-   * `watermark` is trimmed and reclaimed. Without a tenant: as if no chunk were leased. May be late.
-   */
-  roomFor(tenant: number | undefined, bytes: number, watermark: number): number {
-    const inFree = Math.floor(this.chunkBytes / bytes);
-    let entries = 0;
-    for (let chunk = 0; chunk < this.count; chunk++) {
-      const state = Atomics.load(this.#words, STATE + chunk * RECORD_WORDS);
-      const isRetired = state === ChunkState.PARTIAL;
-      // Without a trim no chunk gets free, and looking at the limits is what takes long.
-      const isTrimmed = isRetired && watermark > 0 && this.usedLimit(chunk) <= watermark;
-      const isLeased = state > ChunkState.FREE;
-      if (state === ChunkState.FREE || isTrimmed || (isLeased && tenant === undefined)) {
-        entries += inFree;
-      } else if (isRetired || state === tenant) {
-        entries += Math.floor((this.chunkBytes - this.used(chunk)) / bytes);
-      }
+  /** Returns whether there are more than `allocated` chunks afterwards. */
+  #tryGrow(allocated: number): boolean {
+    if (allocated >= this.count) return false;
+    const wanted = Math.min(this.count, Math.ceil(allocated * GROWTH_FACTOR));
+    const bytes = this.chunkOffset(wanted);
+    try {
+      this.#buffer.grow(bytes);
+    } catch {
+      // Either another thread has grown it further, or the system has no memory.
+      if (this.#buffer.byteLength < bytes) return false;
     }
-    return entries * bytes;
+    // AFTER the growth: a thread that sees the number can create views of that length.
+    raiseWord(this.#words, ALLOCATED, wanted);
+    return true;
   }
 
   #tryLease(chunk: number, tenant: number, bytes: number): boolean {

@@ -23,7 +23,6 @@ const SIZES: UnitSizes = {
   slotCount: 64,
   chunkBytes: 16 * 1024,
   chunkCount: 4,
-  headroomChunks: 1,
 };
 const POSITION = 2 ** 40 + 5;
 const WRITER = { thread: 7, sequence: 2 ** 33 + 1 };

@@ -31,10 +31,14 @@ import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 /** Looks at one slot before giving up: it can be rewritten once meanwhile, not again and again. */
 const ATTEMPTS_MAX = 3;
 
+/** What the reader needs of a unit's slots. Entries that were read from a file provide the same. */
+export type EntrySlots = Pick<Slots, 'load' | 'look' | 'watermark' | 'addressLimit'>;
+
 export class EntryReader {
-  readonly #slots: Slots;
-  readonly words: Int32Array;
-  readonly bytes: Uint8Array;
+  readonly #slots: EntrySlots;
+  words: Int32Array;
+  bytes: Uint8Array;
+  readonly #extendViews: () => boolean;
   /** Of one stream header. */
   readonly #headerWords: number;
   #base = 0;
@@ -45,7 +49,15 @@ export class EntryReader {
   kind: EntryKind = 0;
   #tenancy = 0;
 
-  constructor(slots: Slots, words: Int32Array, bytes: Uint8Array, headerWords: number) {
+  /** `extendViews` replaces `words` and `bytes` if the buffer has grown, and returns whether it has. */
+  constructor(
+    slots: EntrySlots,
+    words: Int32Array,
+    bytes: Uint8Array,
+    headerWords: number,
+    extendViews = (): boolean => false,
+  ) {
+    this.#extendViews = extendViews;
     this.#slots = slots;
     this.words = words;
     this.bytes = bytes;
@@ -80,7 +92,9 @@ export class EntryReader {
     if (reference < FIRST_REFERENCE) return false;
     const { words } = this;
     const base = (reference << REFERENCE_SHIFT) / WORD_BYTES;
-    if (base + ENTRY_HEADER_WORDS > words.length) return false;
+    if (base + ENTRY_HEADER_WORDS > words.length) {
+      return this.#extendViews() && this.find(address, position);
+    }
     if (words[base + POSITION_LOW_WORD] !== (position | 0)) return false;
     if (words[base + POSITION_HIGH_WORD] !== ((position / TWO_TO_32) | 0)) return false;
     const counted = words[base + STREAM_COUNT_WORD];

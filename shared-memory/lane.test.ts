@@ -18,7 +18,6 @@ const SIZES = {
   slotCount: 64,
   chunkBytes: 4096,
   chunkCount: 4,
-  headroomChunks: 1,
 };
 const FROM = 10;
 
@@ -62,7 +61,7 @@ class Bench {
 
   append(text: string, streams: readonly number[] = []): number {
     const payload = Buffer.from(text);
-    return this.lane.append(payload, streams, false, EntryKind.OBJECTS, ++this.#sequence);
+    return this.lane.append(payload, streams, EntryKind.OBJECTS, ++this.#sequence);
   }
 
   /** Text, epoch, and the positions that its streams name. */

@@ -13,7 +13,10 @@
  *  256 +---------------------------------------------------------------+
  *      | decided mark (64 bit): no hole below it (the hole filler)     |
  *  320 +---------------------------------------------------------------+
- *      | trim mark (64 bit): every position below it is trimmed        |
+ *      | trim mark (64 bit): every position below it is trimmed ·      |
+ *      | window mark (64 bit): positions below it are read from the    |
+ *      | file · pause (64 bit): no grants until it is durable · what   |
+ *      | readers need of the file (shared-file.ts)                     |
  *  384 +---------------------------------------------------------------+
  *      | checkpoint position (64 bit): base of the last stream-state   |
  *      | checkpoint that was begun                                     |
@@ -57,6 +60,9 @@ export const TAIL_UNITS = 140 / WORD_BYTES;
 export const TAIL_UNIT = 2 ** 30;
 export const DECIDED_MARK = 256 / LONG_BYTES;
 export const TRIM_MARK = 320 / LONG_BYTES;
+export const WINDOW_MARK = 328 / LONG_BYTES;
+export const PAUSED_UNTIL = 336 / LONG_BYTES;
+export const SHARED_FILE_OFFSET = 344;
 export const CHECKPOINT_POSITION = 384 / LONG_BYTES;
 export const DURABLE_MARK = 448 / LONG_BYTES;
 export const GRANT_LIMIT = 456 / LONG_BYTES;

@@ -1,10 +1,10 @@
 /**
- * A storage unit's memory: one fixed buffer.
+ * A storage unit's memory: one buffer, which grows at its end as more chunks are needed.
  *
  *   byte
  *      0 +--------------------------------------------------------------+
- *        | slot count · chunk bytes · chunk count · headroom chunks ·   |
- *        | words of a stream header · reserve chunks                    |  written once by allocateUnit
+ *        | slot count · chunk bytes · maximum chunk count ·             |
+ *        | words of a stream header                                     |  written once by allocateUnit
  *     64 +--------------------------------------------------------------+
  *        | sealed epoch · tenancy: wipes so far · claimant · lost       |
  *    128 +--------------------------------------------------------------+
@@ -13,7 +13,7 @@
  *        | claim limit (64 bit): no address at or above it is claimed   |
  *    256 +--------------------------------------------------------------+
  *        | reclaimed limit (64 bit): slots of addresses below it reused |
- *        | reclaims that freed chunks (wraps)                           |
+ *        | reclaims that freed chunks (wraps) · chunks allocated        |
  *    320 +--------------------------------------------------------------+
  *        | chunk table: one cache line a chunk (chunk-table)            |
  *        +--------------------------------------------------------------+
@@ -38,9 +38,7 @@ import { CACHE_LINE_BYTES, LONG_BYTES, WORD_BYTES } from './words.ts';
 export const SLOT_COUNT_OFFSET = 0;
 export const CHUNK_BYTES_OFFSET = 4;
 export const CHUNK_COUNT_OFFSET = 8;
-export const HEADROOM_CHUNKS_OFFSET = 12;
-export const STREAM_HEADER_WORDS_OFFSET = 16;
-export const RESERVE_CHUNKS_OFFSET = 20;
+export const STREAM_HEADER_WORDS_OFFSET = 12;
 export const SEALED_EPOCH = 64 / WORD_BYTES;
 export const TENANCY = 68 / WORD_BYTES;
 export const CLAIMANT = 72 / WORD_BYTES;
@@ -50,6 +48,7 @@ export const WATERMARK = 128 / LONG_BYTES;
 export const CLAIM_LIMIT = 192 / LONG_BYTES;
 export const RECLAIMED_LIMIT = 256 / LONG_BYTES;
 export const RECLAIMS_OFFSET = 264;
+export const ALLOCATED_CHUNKS_OFFSET = 268;
 export const UNIT_HEADER_BYTES = 320;
 
 /** Words of a slot below FIRST_REFERENCE are states; all others are `byte offset >> REFERENCE_SHIFT`. */

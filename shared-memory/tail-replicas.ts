@@ -7,9 +7,9 @@ import type { UnitMemory } from './unit-memory.ts';
 
 export interface TailReplica {
   readonly unit: UnitMemory;
-  /** All of its memory. */
-  readonly bytes: Buffer;
-  readonly fields: DataView;
+  /** The same memory as `unit.bytes`. */
+  bytes: Buffer;
+  fields: DataView;
   /** Address of its first position. */
   readonly start: number;
   /** Addresses in [lowest, end) are neither trimmed nor of the lap below. */
@@ -24,16 +24,7 @@ export class TailReplicas {
   /** `from`: first position of the range. Positions go round the chains. */
   constructor(from: number, replicas: readonly Pick<TailReplica, 'unit' | 'start'>[]) {
     this.#from = from;
-    this.#replicas = replicas.map((one) => {
-      const { buffer } = one.unit.bytes;
-      return {
-        ...one,
-        bytes: Buffer.from(buffer),
-        fields: new DataView(buffer),
-        lowest: 0,
-        end: 0,
-      };
-    });
+    this.#replicas = replicas.map((one) => ({ ...one, ...viewsOf(one.unit), lowest: 0, end: 0 }));
   }
 
   /** In flight, under a projection that was the latest one THEN. */
@@ -53,6 +44,14 @@ export class TailReplicas {
     const replica = this.#replicas[relative - round * count];
     const address = replica.start + round;
     if (address < replica.lowest || address >= replica.end) return undefined;
-    return replica.unit.reader.find(address, position) ? replica : undefined;
+    const { unit } = replica;
+    if (!unit.reader.find(address, position)) return undefined;
+    return replica.bytes.length === unit.bytes.length
+      ? replica
+      : Object.assign(replica, viewsOf(unit));
   }
+}
+
+function viewsOf({ bytes: { buffer, length } }: UnitMemory): Pick<TailReplica, 'bytes' | 'fields'> {
+  return { bytes: Buffer.from(buffer, 0, length), fields: new DataView(buffer, 0, length) };
 }

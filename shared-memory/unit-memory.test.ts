@@ -4,6 +4,7 @@ import { SlotOutcome } from './slots-layout.ts';
 import { Staging } from './staging.ts';
 import {
   allocateUnit,
+  growableSizes,
   UNIT_BYTES_MAX,
   UnitMemory,
   type UnitSizes,
@@ -17,7 +18,6 @@ const SIZES: UnitSizes = {
   slotCount: 64,
   chunkBytes: 1024,
   chunkCount: 4,
-  headroomChunks: 1,
 };
 const REFERENCE = 4096;
 const [ANNE, BERTA] = [11, 12];
@@ -32,23 +32,34 @@ unitMemory('divides what it is given, with room for two chunks of the largest en
   for (const bytes of [64 * 1024, 1024 * 1024, 256 * 1024 * 1024]) {
     for (const footprint of [64, 4096, 16_000]) {
       const sizes = unitSizes(bytes, footprint);
-      assert.ok(unitBytesFor({ ...sizes, reserveChunks: 0 }) <= bytes, 'it fits');
-      assert.ok((sizes.reserveChunks ?? 0) > sizes.chunkCount / 2, 'and a checkpoint beside it');
+      assert.ok(unitBytesFor(sizes) <= bytes, 'it fits');
       assert.ok(sizes.chunkBytes >= footprint && sizes.chunkCount >= 2);
-      assert.ok(sizes.headroomChunks <= sizes.chunkCount - 2, 'two entries fit without a trim');
-      assert.ok(sizes.headroomChunks + (sizes.reserveChunks ?? 0) >= 1);
     }
   }
   assert.throws(() => unitSizes(64 * 1024, 40_000), /two chunks fit a unit/);
 });
 
-unitMemory('has as much of the reserve as byte offsets reach', () => {
-  for (const bytes of [UNIT_BYTES_MAX / 2, UNIT_BYTES_MAX]) {
-    const sizes = unitSizes(bytes, 4096);
-    assert.ok(unitBytesFor(sizes) <= UNIT_BYTES_MAX);
-    assert.is((sizes.reserveChunks ?? 0) > 64, bytes < UNIT_BYTES_MAX);
-  }
-});
+unitMemory(
+  'grows when its chunks are in use, and another thread reads beyond its first views',
+  () => {
+    const sizes = growableSizes(unitSizes(2 ** 28, 4096), 1024, UNIT_BYTES_MAX);
+    assert.ok(unitBytesFor(sizes) <= UNIT_BYTES_MAX && unitBytesFor(sizes) > 0.99 * UNIT_BYTES_MAX);
+    const buffer = allocateUnit(sizes);
+    const [writer, reader] = [new UnitMemory(buffer), new UnitMemory(buffer)];
+    const [first, chunks] = [buffer.byteLength, writer.chunks.allocated()];
+    assert.ok(first < 16 * 2 ** 20);
+    let chunk = 0;
+    for (let i = 0; i <= chunks; i++) chunk = writer.chunks.lease(1, 64);
+    assert.is(chunk, chunks);
+    const offset = writer.chunks.chunkOffset(chunk);
+    assert.ok(offset >= first && buffer.byteLength > first);
+    // An entry without a payload: its first word is its position.
+    writer.words[offset / 4] = 5;
+    writer.slots.tryWrite(5, offset >>> 3);
+    assert.ok(reader.reader.find(5, 5));
+    assert.is(reader.reader.entryOffset, offset);
+  },
+);
 
 unitMemory('has chunks of twice the largest entry only where it holds several of them', () => {
   const footprint = 64 * 2 ** 20 + 40;
@@ -104,7 +115,7 @@ unitMemory('is an empty unit after a wipe, from a watermark on, for epochs above
   for (let address = 0; address < 30; address++) {
     assert.is(slots.tryWrite(address, REFERENCE), OK);
   }
-  staging.willPublish(staging.take(64, false), 29);
+  staging.willPublish(staging.take(64), 29);
   slots.raiseWatermark(5);
   slots.reclaimSlots(5);
   slots.seal(2);

@@ -5,12 +5,11 @@ import { streamHeaderWords } from './entry-layout.ts';
 import { EntryReader } from './entry-reader.ts';
 import { Slots } from './slots.ts';
 import {
+  ALLOCATED_CHUNKS_OFFSET,
   CHUNK_BYTES_OFFSET,
   CHUNK_COUNT_OFFSET,
   CLAIMANT,
-  HEADROOM_CHUNKS_OFFSET,
   LOST,
-  RESERVE_CHUNKS_OFFSET,
   SLOT_COUNT_OFFSET,
   STREAM_HEADER_WORDS_OFFSET,
   TENANCY,
@@ -24,28 +23,25 @@ export const UNIT_BYTES_MAX = 2 ** 31;
 const CHUNK_BYTES_USUAL = 256 * 1024;
 const CHUNKS_USUAL = 64;
 const BYTES_PER_SLOT = 64;
-/** Of the reserve, beside half of the unit: for chunks that threads have leased, and not filled yet. */
-const LEASED_CHUNKS = 64;
-const LEASED_BYTES_MAX = 32 * 1024 * 1024;
+/** Each thread keeps a few numbers for every chunk that a unit can grow to. */
+const CHUNKS_MAX = 8192;
+/** A unit of at most this size is allocated whole. A larger one starts with this size, and grows. */
+const INITIAL_BYTES = 8 * 1024 * 1024;
+/** The smallest page that any system has. */
+const PAGE_WORDS = 4096 / WORD_BYTES;
 
 export interface UnitSizes {
   /** Words of one stream header (entry-layout.ts). */
   readonly streamHeaderWords: number;
   readonly slotCount: number;
   readonly chunkBytes: number;
+  /** The number of chunks that the unit can grow to. */
   readonly chunkCount: number;
-  /** Chunks that only urgent entries may use. */
-  readonly headroomChunks: number;
-  /**
-   * Chunks beyond the size of the unit (none if not given), for urgent entries as well: a checkpoint fits
-   * however full the log is, and its trim makes room again. Their memory is not touched before that.
-   */
-  readonly reserveChunks?: number;
 }
 
 /**
- * Divides `unitBytes` into slots and chunks so that an entry of `footprintMax` bytes fits a chunk, and adds
- * a reserve, as far as UNIT_BYTES_MAX allows. Throws InvariantError when not even two such chunks fit.
+ * Divides `unitBytes` into slots and chunks so that an entry of `footprintMax` bytes fits a chunk. Throws
+ * InvariantError when not even two such chunks fit.
  */
 export function unitSizes(unitBytes: number, footprintMax: number, backpointers = 4): UnitSizes {
   const usual = Math.min(CHUNK_BYTES_USUAL, ceilPowerOfTwo(unitBytes / CHUNKS_USUAL));
@@ -54,22 +50,21 @@ export function unitSizes(unitBytes: number, footprintMax: number, backpointers 
   const least = 2 * roomy > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : roomy;
   const chunkBytes = Math.max(least, usual);
   const slotCount = Math.max(64, ceilPowerOfTwo(unitBytes / BYTES_PER_SLOT) / 2);
-  const fixedBytes = UNIT_HEADER_BYTES + slotCount * WORD_BYTES + 2 * CACHE_LINE_BYTES;
-  const chunkCount = Math.floor((unitBytes - fixedBytes) / (chunkBytes + CHUNK_RECORD_BYTES));
+  const chunkCount = chunksIn(unitBytes, slotCount, chunkBytes);
   const given = `unitBytes=${unitBytes}, chunkBytes=${chunkBytes}`;
   assert(chunkCount >= 2, `two chunks fit a unit: ${given}`);
-  // Two of the largest entries fit in any case: urgent ones have the reserve then.
-  const headroomChunks = Math.min(Math.max(1, Math.floor(chunkCount / 16)), chunkCount - 2);
-  const leased = Math.min(LEASED_CHUNKS, Math.floor(LEASED_BYTES_MAX / chunkBytes));
-  const most = Math.floor((UNIT_BYTES_MAX - fixedBytes) / (chunkBytes + CHUNK_RECORD_BYTES));
-  return {
-    slotCount,
-    chunkBytes,
-    chunkCount,
-    headroomChunks,
-    reserveChunks: Math.min(Math.ceil(chunkCount / 2) + leased, most - chunkCount),
-    streamHeaderWords: streamHeaderWords(backpointers),
-  };
+  return { slotCount, chunkBytes, chunkCount, streamHeaderWords: streamHeaderWords(backpointers) };
+}
+
+/** The sizes of a unit with the same chunks as `sizes` and with `slotCount` slots that can grow to `bytesMax`. */
+export function growableSizes(sizes: UnitSizes, slotCount: number, bytesMax: number): UnitSizes {
+  const chunkCount = Math.min(CHUNKS_MAX, chunksIn(bytesMax, slotCount, sizes.chunkBytes));
+  return { ...sizes, slotCount, chunkCount };
+}
+
+function chunksIn(unitBytes: number, slotCount: number, chunkBytes: number): number {
+  const fixedBytes = UNIT_HEADER_BYTES + slotCount * WORD_BYTES + 2 * CACHE_LINE_BYTES;
+  return Math.floor((unitBytes - fixedBytes) / (chunkBytes + CHUNK_RECORD_BYTES));
 }
 
 function slotsOffset(chunkCount: number): number {
@@ -80,41 +75,76 @@ function areaOffset(chunkCount: number, slotCount: number): number {
   return alignUp(slotsOffset(chunkCount) + slotCount * WORD_BYTES, CACHE_LINE_BYTES);
 }
 
-export function unitBytesFor(sizes: UnitSizes): number {
-  const chunkCount = sizes.chunkCount + (sizes.reserveChunks ?? 0);
-  return areaOffset(chunkCount, sizes.slotCount) + chunkCount * sizes.chunkBytes;
+/** The size of the unit's buffer when it has `chunks` chunks; by default its maximum size. */
+export function unitBytesFor(sizes: UnitSizes, chunks = sizes.chunkCount): number {
+  return areaOffset(sizes.chunkCount, sizes.slotCount) + chunks * sizes.chunkBytes;
 }
 
+/**
+ * A growable buffer only reserves addresses for its maximum size. A fixed buffer of that size would count as
+ * memory in use, and Linux refuses to fork a process that has more of that than the machine.
+ */
 export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
-  const { reserveChunks = 0 } = sizes;
-  const buffer = new SharedArrayBuffer(unitBytesFor(sizes));
-  const words = new Int32Array(buffer);
+  const allocated = Math.min(sizes.chunkCount, Math.ceil(INITIAL_BYTES / sizes.chunkBytes));
+  const growth = allocated < sizes.chunkCount ? { maxByteLength: unitBytesFor(sizes) } : undefined;
+  const buffer = new SharedArrayBuffer(unitBytesFor(sizes, allocated), growth);
+  const words = new Int32Array(buffer, 0, UNIT_HEADER_BYTES / WORD_BYTES);
   words[SLOT_COUNT_OFFSET / WORD_BYTES] = sizes.slotCount;
   words[CHUNK_BYTES_OFFSET / WORD_BYTES] = sizes.chunkBytes;
-  words[CHUNK_COUNT_OFFSET / WORD_BYTES] = sizes.chunkCount + reserveChunks;
-  words[HEADROOM_CHUNKS_OFFSET / WORD_BYTES] = sizes.headroomChunks;
-  words[RESERVE_CHUNKS_OFFSET / WORD_BYTES] = reserveChunks;
+  words[CHUNK_COUNT_OFFSET / WORD_BYTES] = sizes.chunkCount;
+  words[ALLOCATED_CHUNKS_OFFSET / WORD_BYTES] = allocated;
   words[STREAM_HEADER_WORDS_OFFSET / WORD_BYTES] = sizes.streamHeaderWords;
   return buffer;
 }
 
-/** One thread's views on a unit. */
+/**
+ * One thread's views on a unit. They have a fixed length, because views that track a growable buffer are about
+ * twenty times slower. `words` and `bytes` are replaced when this thread leases or locates beyond their end.
+ */
 export class UnitMemory {
   readonly slots: Slots;
   readonly chunks: ChunkTable;
-  readonly words: Int32Array;
-  readonly bytes: Uint8Array;
+  words: Int32Array;
+  bytes: Uint8Array;
   readonly reader: EntryReader;
+  readonly #buffer: SharedArrayBuffer;
 
   constructor(buffer: SharedArrayBuffer) {
-    this.words = new Int32Array(buffer);
-    this.bytes = new Uint8Array(buffer);
+    this.#buffer = buffer;
+    const { byteLength } = buffer;
+    this.words = new Int32Array(buffer, 0, byteLength / WORD_BYTES);
+    this.bytes = new Uint8Array(buffer, 0, byteLength);
     const chunkCount = this.words[CHUNK_COUNT_OFFSET / WORD_BYTES];
     const slotCount = this.words[SLOT_COUNT_OFFSET / WORD_BYTES];
     this.slots = new Slots(buffer, slotsOffset(chunkCount));
-    this.chunks = new ChunkTable(buffer, areaOffset(chunkCount, slotCount));
+    this.chunks = new ChunkTable(buffer, areaOffset(chunkCount, slotCount), this.extendViews);
     const headerWords = this.words[STREAM_HEADER_WORDS_OFFSET / WORD_BYTES];
-    this.reader = new EntryReader(this.slots, this.words, this.bytes, headerWords);
+    this.reader = new EntryReader(
+      this.slots,
+      this.words,
+      this.bytes,
+      headerWords,
+      this.extendViews,
+    );
+  }
+
+  /** Makes the views cover all allocated chunks. Returns whether they were shorter. */
+  readonly extendViews = (): boolean => {
+    const length = this.chunks.chunkOffset(this.chunks.allocated());
+    if (length <= this.bytes.length) return false;
+    this.words = this.reader.words = new Int32Array(this.#buffer, 0, length / WORD_BYTES);
+    this.bytes = this.reader.bytes = new Uint8Array(this.#buffer, 0, length);
+    return true;
+  };
+
+  /** Makes the system provide memory for the bytes [start, end) of a chunk. Other threads may write them. */
+  touch(chunk: number, start: number, end: number): void {
+    this.extendViews();
+    const offset = this.chunks.chunkOffset(chunk);
+    const first = (offset + start) / WORD_BYTES;
+    const last = (offset + Math.min(end, this.chunks.chunkBytes)) / WORD_BYTES;
+    // Not a load: a page that is read first is replaced when it is written, which interrupts all threads.
+    for (let i = first; i < last; i += PAGE_WORDS) Atomics.compareExchange(this.words, i, 0, 0);
   }
 
   /** How often the memory was wiped: tells its tenants, the unit ids, apart. */

@@ -53,7 +53,10 @@ export function entriesMax({ memory }: LogClient, payloadBytes: number, streams 
   const { slots, chunks } = memory.unit(0);
   const footprint = entryFootprint(payloadBytes, streams, memory.sizes.backpointers);
   const perChunk = Math.floor(chunks.chunkBytes / footprint);
-  return Math.min(slots.count, perChunk * (chunks.count - chunks.reserve));
+  return Math.min(
+    slots.count,
+    perChunk * Math.min(chunks.count, Math.floor(memory.usage.limit() / chunks.chunkBytes)),
+  );
 }
 
 /** Appends after which a load that runs for ever trims what is decided. */

@@ -1,9 +1,9 @@
 /** A store on the disk as a log that only this process knows: read, and not changed. */
-import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';
+import { checkOpenOptions } from '../../runtime/options/open-options.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
 
@@ -17,7 +17,7 @@ export async function withStored<T>(
 ): Promise<T> {
   using store = new ReadOnlyStore(directory);
   await store.checkAlone();
-  await using tango = await openLargeEnough(store).catch(async (error: unknown) => {
+  await using tango = await openReadOnly(store).catch(async (error: unknown) => {
     // What looks damaged may be what another process is writing.
     await store.checkAlone();
     throw error;
@@ -29,26 +29,10 @@ export async function withStored<T>(
   return await use(at, tango, store);
 }
 
-/** The store may have been open with more memory than it was made with. */
-async function openLargeEnough(store: ReadOnlyStore): Promise<Tango> {
-  const { logBytes, entryBytesMax, backpointers, storageUnits, replicas } = store.shape;
-  for (let units = Math.max(1, storageUnits / replicas); ; units *= 2) {
-    const options = {
-      logBytes,
-      entryBytesMax,
-      backpointers,
-      storageUnits: Math.min(units, STORAGE_UNITS_MAX),
-      spareUnits: 0,
-      // One copy is enough: nothing fails here that would leave the other one.
-      replicas: 1,
-      compaction: false,
-    };
-    try {
-      // The store stays open: it is read again if there was no room.
-      return await openWith(Tango, options, { fill: (memory) => store.fill(memory) });
-    } catch (error) {
-      const isTooSmall = error instanceof TangoError && error.code === 'ERR_INVALID_ARGUMENT';
-      if (!isTooSmall || units >= STORAGE_UNITS_MAX) throw error;
-    }
-  }
+function openReadOnly(store: ReadOnlyStore): Promise<Tango> {
+  const { entryBytesMax, backpointers } = store.shape;
+  const units = { storageUnits: 1, spareUnits: 0, replicas: 1 };
+  const options = { ...units, entryBytesMax, backpointers, compaction: false };
+  const checked = { ...checkOpenOptions(options), hasWindow: true };
+  return openWith(Tango, options, { checked, fill: (memory) => store.fill(memory) });
 }

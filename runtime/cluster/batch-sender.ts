@@ -157,6 +157,7 @@ export class BatchSender {
       const [kind, unit] = extra.subarray(streamCount, extraCount);
       if (!client.map.has(unit)) return undefined;
       const start = value << REFERENCE_SHIFT;
+      client.memory.unit(unit).extendViews();
       const { bytes, chunks } = client.memory.unit(unit);
       const payload = bytes.slice(start, start + position);
       // AFTER the copy: until then it was the thread's.

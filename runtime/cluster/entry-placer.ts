@@ -9,7 +9,6 @@
  * meanwhile, it finds what the head has, and counts it.
  */
 import { MessageType } from '../../actors/message.ts';
-import { URGENT } from '../../actors/sequencer.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { entryFootprint, payloadOffset } from '../../shared-memory/entry-layout.ts';
@@ -40,7 +39,9 @@ export class EntryPlacer {
     while (this.#client.tail() <= position) {
       try {
         const isWritten = yield* this.#write(position, entry);
-        if (!isWritten || !(yield* this.#grant(position, entry.streams))) yield* patience.pause();
+        if (isWritten && (yield* this.#grant(position, entry.streams))) {
+          this.#client.space.add(entry.payload.length, entry.streams.length);
+        } else yield* patience.pause();
       } catch (error) {
         if (!(error instanceof TangoError) || error.code !== 'ERR_LOG_FULL') throw error;
         yield* this.#makeRoom();
@@ -94,7 +95,7 @@ export class EntryPlacer {
     const client = this.#client;
     const { backpointers } = client.memory.sizes;
     const place = client.staging(head);
-    const offset = place.take(entryFootprint(payload.length, streams.length, backpointers), true);
+    const offset = place.take(entryFootprint(payload.length, streams.length, backpointers));
     if (offset === 0) {
       place.yield();
       throw fullError(position);
@@ -126,7 +127,7 @@ export class EntryPlacer {
 
   #ask(type: MessageType, extra: readonly number[]): Procedure<Answer> {
     const { map } = this.#client;
-    return call({ to: map.sequencer, type, epoch: map.epoch, value: URGENT, extra });
+    return call({ to: map.sequencer, type, epoch: map.epoch, extra });
   }
 }
 

@@ -50,10 +50,10 @@ export function gatewayOf(client: LogClient): GatewayCalls {
 
 function append(
   client: LogClient,
-  { payload, streams, urgent, kind }: Appended,
+  { payload, streams, kind }: Appended,
   completion: Completion<number>,
 ): void {
-  const staged = stage(client, payload, urgent);
+  const staged = stage(client, payload);
   if (staged === undefined) {
     const text = 'the log has no room for the entry: trim';
     return completion.failed(new TangoError('ERR_LOG_FULL', text));
@@ -63,13 +63,19 @@ function append(
   const sequence = client.nextSequence();
   const type = MessageType.GATEWAY_APPEND;
   const request = { type, sequence, position: payload.length, value, extra };
+  const bytes = client.space.footprint(payload.length, streams.length);
+  client.space.inFlight += bytes;
   client.run(askWith(client, staged, request), {
     done: (position) => {
+      client.space.inFlight -= bytes;
       client.counters.appends++;
       client.counters.appendedBytes += payload.length;
       completion.done(position);
     },
-    failed: (error) => completion.failed(error),
+    failed: (error) => {
+      client.space.inFlight -= bytes;
+      completion.failed(error);
+    },
   });
 }
 
@@ -83,10 +89,10 @@ interface Request {
 }
 
 /** In one flight with the append; undefined: there is no room. */
-function stage(client: LogClient, payload: Uint8Array, urgent: boolean): StagedPayload | undefined {
+function stage(client: LogClient, payload: Uint8Array): StagedPayload | undefined {
   const unit = client.map.units()[0];
   const bytes = alignUp(Math.max(1, payload.length), ENTRY_ALIGNMENT);
-  const offset = client.staging(unit).take(bytes, urgent);
+  const offset = client.staging(unit).take(bytes);
   if (offset === 0) {
     client.staging(unit).yield();
     return undefined;

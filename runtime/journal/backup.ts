@@ -92,7 +92,7 @@ function* copy(
     };
     const write = (): void => {
       // No position above the copy was ever granted there.
-      const head = { trimMark, threads: numbered(), window: 0 };
+      const head = { trimMark, threads: numbered(), window: 0, hasNoTrims: true };
       client.outside(() => writer.write(batches.batch, head));
     };
     // Once at least: a store has its end from its last batch.

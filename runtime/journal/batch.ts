@@ -13,7 +13,8 @@
  *   40 | positions                                                     |
  *   44 | threads that were numbered so far                             |
  *   48 | segments that the file has                                    |
- *   52 | window: how many positions above may have been granted        |
+ *   52 | window: how many positions above may have been granted ·      |
+ *      |   bit 30: no batch that is still needed has an EARLIER record |
  *   56 +---------------------------------------------------------------+
  *      | records: an entry as it is in memory (entry-layout.ts), or    |
  *      |   8 bytes for a run of positions that have none: how many,    |
@@ -62,6 +63,7 @@ const WINDOW = 13;
 export const BATCH_HEADER_BYTES = 56;
 /** Of positions without entries that follow each other. */
 export const RUN_BYTES = 8;
+const HAS_NO_TRIMS = 1 << 30;
 const IS_RUN = 0x8000_0000 | 0;
 
 export const Absent = { JUNK: 1, TRIMMED: 2, LOST: 3 } as const;
@@ -80,6 +82,8 @@ export interface BatchHead {
   readonly segments: number;
   /** How many positions above may have been granted before the next batch; 0: the log was closed. */
   readonly window: number;
+  /** Whether no batch so far records the trim of a single position at or above the trim mark. */
+  readonly hasNoTrims?: boolean;
 }
 
 export interface FoundBatch extends BatchHead {
@@ -168,7 +172,7 @@ export class BatchWriter {
     words[POSITIONS] = this.#positions;
     words[THREADS] = head.threads;
     words[SEGMENTS] = head.segments;
-    words[WINDOW] = head.window;
+    words[WINDOW] = head.window | (head.hasNoTrims ? HAS_NO_TRIMS : 0);
     words[CHECKSUM] = headerChecksum(whole, store, place);
     return whole;
   }
@@ -200,11 +204,11 @@ export class BatchReader {
     this.#backpointers = backpointers;
   }
 
-  /** The batch at `at` whose header was written there; its records may be torn. */
-  headerAt(at: number): FoundBatch | undefined {
+  /** The batch at `at` whose header was written there, and has at most `bytesMax`. Its records may be torn. */
+  headerAt(at: number, bytesMax = this.#bytes.length - at): FoundBatch | undefined {
     const words = this.#words;
     const base = at / WORD_BYTES;
-    const bytes = this.#claimedAt(at);
+    const bytes = this.#claimedAt(at, bytesMax);
     if (bytes === 0) return undefined;
     const header = this.#bytes.subarray(at, at + BATCH_HEADER_BYTES);
     const checksum = words[base + CHECKSUM];
@@ -219,7 +223,8 @@ export class BatchReader {
       positions: words[base + POSITIONS],
       threads: words[base + THREADS],
       segments: words[base + SEGMENTS],
-      window: words[base + WINDOW],
+      window: words[base + WINDOW] & ~HAS_NO_TRIMS,
+      hasNoTrims: (words[base + WINDOW] & HAS_NO_TRIMS) !== 0,
     };
   }
 
@@ -254,10 +259,21 @@ export class BatchReader {
 
   /** Hands every record of the whole batch at `at` to `taker`, in order of positions. */
   records(at: number, { first, bytes }: FoundBatch, taker: RecordTaker): void {
+    this.recordsIn({ start: at, end: at + bytes, first, nextHeader: at }, taker);
+  }
+
+  /** As records(), for verified bytes that may begin and end within batches. Returns the next position. */
+  recordsIn({ start, end, first, nextHeader }: RecordRange, taker: RecordTaker): number {
     const words = this.#words;
     let position = first;
-    for (let from = at + BATCH_HEADER_BYTES; from < at + bytes; ) {
+    for (let from = start; from < end; ) {
       const base = from / WORD_BYTES;
+      if (from === nextHeader) {
+        first = position;
+        nextHeader += words[base + BYTES];
+        from += BATCH_HEADER_BYTES;
+        continue;
+      }
       if (words[base + 1] < 0) {
         const count = words[base] >>> 0;
         const what = words[base + 1] & ~IS_RUN;
@@ -278,12 +294,12 @@ export class BatchReader {
       taker.entry(position++, this.#bytes, from, entryBytes);
       from += entryBytes;
     }
+    return position;
   }
 
   /** Bytes that a batch at `at` says it has, if they are possible, or 0: a look without proof. */
-  #claimedAt(at: number): number {
-    const left = this.#bytes.length - at;
-    if (left < BATCH_HEADER_BYTES) return 0;
+  #claimedAt(at: number, left = this.#bytes.length - at): number {
+    if (at + BATCH_HEADER_BYTES > this.#bytes.length) return 0;
     const bytes = this.#words[at / WORD_BYTES + BYTES];
     return bytes < BATCH_HEADER_BYTES || bytes > left || bytes % LONG_BYTES !== 0 ? 0 : bytes;
   }
@@ -306,6 +322,15 @@ export class BatchReader {
     const streams = this.#words[base + STREAM_COUNT_WORD] & STREAM_COUNT_MASK;
     return entryFootprint(this.#words[base + PAYLOAD_BYTES_WORD], streams, this.#backpointers);
   }
+}
+
+/** Offsets of whole records, and of the first batch header among or after them. `first` is a position. */
+export type RecordRange = Readonly<Record<'start' | 'end' | 'first' | 'nextHeader', number>>;
+
+/** Whether `batch` was written directly after `last`. */
+export function follows(batch: FoundBatch, last: FoundBatch): boolean {
+  const isNext = batch.number === last.number + 1 && batch.before === last.checksum;
+  return isNext && batch.first === last.first + last.positions;
 }
 
 export interface RecordTaker {

@@ -1,8 +1,9 @@
 /** A journal's files. Threads share descriptors: each call says where it reads or writes, and closes once. */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
+import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
-import type { JournalFile, JournalFolder } from './journal-folder.ts';
+import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
 
 /** Tells a file from any other that is there at the same time. */
 export interface FileIdentity {
@@ -78,6 +79,10 @@ class DiskFile implements JournalFile {
     this.#system = system;
   }
 
+  get descriptor(): number {
+    return this.#descriptor;
+  }
+
   size(): number {
     return this.#system.fstatSync(this.#descriptor).size;
   }
@@ -133,6 +138,33 @@ class DiskFile implements JournalFile {
       }
     }
   }
+}
+
+/** A file that another thread has opened. `descriptor` returns -1 once that thread is about to close it. */
+export function sharedDiskFile(descriptor: () => number): ReadableFile {
+  const file = new DiskFile(descriptor(), fs);
+  const checked = (call: () => number): number => {
+    let cause: unknown;
+    try {
+      const result = descriptor() < 0 ? 0 : call();
+      // AFTER the call: the system may have given the number of a closed descriptor to another file.
+      if (descriptor() >= 0) return result;
+    } catch (error) {
+      cause = error;
+    }
+    // The system closes the descriptor if its thread is terminated.
+    if (descriptor() < 0 || codeOf(cause) === 'EBADF')
+      throw new TangoError('ERR_CLOSED', 'the log is closed');
+    throw new TangoError(
+      'ERR_DISK_FAILED',
+      `the store cannot be read: ${(cause as Error).message}`,
+      { cause },
+    );
+  };
+  return {
+    size: () => checked(() => file.size()),
+    read: (bytes, at) => checked(() => file.read(bytes, at)),
+  };
 }
 
 /** Node takes any other number for "where the last call on this descriptor ended". */

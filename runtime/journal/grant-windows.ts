@@ -5,7 +5,7 @@ const FIRST_MAX = 1024;
 const MOST_MAX = 32_768;
 /** Of the positions that fit into memory. */
 const FIRST_PART = 256;
-const MOST_PART = 32;
+const MOST_PART = 8;
 
 export function firstWindow(memory: LogMemory): number {
   return Math.ceil(Math.min(FIRST_MAX, positionsOf(memory) / FIRST_PART));
@@ -19,6 +19,6 @@ export function nextWindow(memory: LogMemory, window: number, ahead: number): nu
 }
 
 function positionsOf(memory: LogMemory): number {
-  const { storageUnits, replicas } = memory.sizes;
-  return (memory.unit(0).slots.count * storageUnits) / replicas;
+  // Of one chain: the store may be opened with fewer chains next time.
+  return memory.unit(0).slots.count;
 }

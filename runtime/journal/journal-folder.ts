@@ -9,9 +9,13 @@ export interface JournalFile {
   /** What was written before the call is on the disk, and the size of the file, once it returns. */
   sync(): void;
   close(): void;
+  /** The system's descriptor, which every thread can read from; undefined: there is none. */
+  readonly descriptor?: number;
   /** Where the system says that the open file is now; undefined: it does not say. */
   path?(): string | undefined;
 }
+
+export type ReadableFile = Pick<JournalFile, 'size' | 'read'>;
 
 export interface JournalFolder {
   open(name: string): JournalFile | undefined;

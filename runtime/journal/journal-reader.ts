@@ -10,7 +10,13 @@
  * store's own batches in them, but never of one that is later than they are, nor at its place in the file.
  */
 import { TangoError } from '../../actors/tango-error.ts';
-import { BATCH_HEADER_BYTES, BatchReader, type FoundBatch, type RecordTaker } from './batch.ts';
+import {
+  BATCH_HEADER_BYTES,
+  BatchReader,
+  type FoundBatch,
+  follows,
+  type RecordTaker,
+} from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import { placeOf, SEGMENTS_MIN, type Segment, segmentsIn } from './segments.ts';
@@ -23,6 +29,10 @@ export interface JournalContents {
   /** How many positions above the end may have been granted; 0: the log was closed. */
   readonly window: number;
   readonly cutBytes: number;
+  /** For each of `end.segments`, about the bytes of its records. */
+  readonly recordBytes: readonly number[];
+  /** Whether a batch may record the trim of a single position. */
+  readonly mayHaveTrims: boolean;
 }
 
 export interface JournalTaker extends RecordTaker {
@@ -63,7 +73,10 @@ export class JournalReader {
     return contents;
   }
 
-  /** As read, but writes nothing: the last batch may be in the system's memory alone. */
+  /**
+   * As read, but writes nothing: the last batch may be in the system's memory alone. Without a `taker` it
+   * verifies only the first batch of each segment and the last segment.
+   */
   look(taker?: JournalTaker): JournalContents {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
@@ -74,12 +87,20 @@ export class JournalReader {
     const cutBytes = this.#cutAfter(last, count, begun);
     const trimMark = last?.batch.trimMark ?? 0;
     const segments = begun.filter((one, i) => one === newest || begun[i + 1].first > trimMark);
-    if (segments.length > 0 && segments[0].first > trimMark) {
+    if (taker !== undefined && segments.length > 0 && segments[0].first > trimMark) {
       throw this.#damaged(this.#placeOf(segments[0], 0));
     }
     if (taker !== undefined) this.#handOut(segments, trimMark, taker);
-    if (last === undefined) return { end: EMPTY, threads: 0, window: 0, cutBytes };
+    if (last === undefined) {
+      return { end: EMPTY, threads: 0, window: 0, cutBytes, recordBytes: [], mayHaveTrims: false };
+    }
     const { batch, at } = last;
+    const recordBytes = segments.map(({ number }, i) => {
+      const next = segments[i + 1];
+      const batches = (next?.number ?? batch.number + 1) - number;
+      const bytes = next === undefined ? at + batch.bytes : this.#shape.segmentBytes;
+      return Math.max(0, bytes - batches * BATCH_HEADER_BYTES);
+    });
     return {
       end: {
         segments: segments.map(({ index, first }) => ({ index, first })),
@@ -93,6 +114,8 @@ export class JournalReader {
       threads: batch.threads,
       window: batch.window,
       cutBytes,
+      recordBytes,
+      mayHaveTrims: batch.hasNoTrims !== true,
     };
   }
 
@@ -124,7 +147,7 @@ export class JournalReader {
     let last = before;
     for (let at = 0; ; ) {
       const batch = this.#batches.wholeAt(at);
-      if (batch === undefined || !follows(batch, last?.batch)) break;
+      if (batch === undefined || (last !== undefined && !follows(batch, last.batch))) break;
       visit?.(at, batch);
       last = { batch, segment, at };
       at += batch.bytes;
@@ -186,10 +209,4 @@ export function settle(file: JournalFile, shape: StoreShape, end: JournalEnd): v
     writeWhole(file, batch, end.last);
   }
   file.sync();
-}
-
-function follows(batch: FoundBatch, last: FoundBatch | undefined): boolean {
-  if (last === undefined) return true;
-  const isNext = batch.number === last.number + 1 && batch.before === last.checksum;
-  return isNext && batch.first === last.first + last.positions;
 }

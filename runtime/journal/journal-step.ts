@@ -48,14 +48,21 @@ export class JournalStep {
   /** Puts what `batches` has collected on the disk. Throws the system's errors, and StoreReplaced. */
   write(isClosed = false): void {
     const client = this.#client;
-    const { sequencer, threads, journalFigures } = client.memory;
+    const { sequencer, threads, journalFigures, sharedFile } = client.memory;
     const { batch } = this.batches;
     assert(this.writer.mark >= sequencer.durableMark(), 'what was told is not written over');
     // AFTER the entries: what was trimmed to make room for them is known to be trimmed where they are.
     const trimMark = sequencer.trimMark();
     const ahead = client.tail() - this.writer.mark - batch.positions;
     this.window = nextWindow(client.memory, this.window, ahead);
-    const head = { trimMark, threads: threads.numbered(), window: isClosed ? 0 : this.window };
+    const { mark: first } = this.writer;
+    const hasNoTrims = this.batches.trimmed === 0 && sharedFile.trimsEnd() <= trimMark;
+    const head = {
+      trimMark,
+      threads: threads.numbered(),
+      window: isClosed ? 0 : this.window,
+      hasNoTrims,
+    };
     const startedMs = client.context.now();
     const bytes = client.outside(() => {
       const written = this.writer.write(batch, head);
@@ -63,6 +70,7 @@ export class JournalStep {
       if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
       return written;
     });
+    if (this.batches.trimmed > 0) sharedFile.noteTrims(this.writer.end.number, first);
     const ms = client.context.now() - startedMs;
     journalFigures[Figure.SYNCS]++;
     journalFigures[Figure.BYTES] += bytes;

@@ -76,7 +76,10 @@ export class JournalWriter {
    * be written in its place: unless sync() has failed, after which it is unknown what a further one would
    * make of it. Throws StoreReplaced if another store was copied over this one.
    */
-  write(batch: BatchWriter, head: Pick<BatchHead, 'trimMark' | 'threads' | 'window'>): number {
+  write(
+    batch: BatchWriter,
+    head: Pick<BatchHead, 'trimMark' | 'threads' | 'window' | 'hasNoTrims'>,
+  ): number {
     const { number, checksum: before, mark: first } = this.#end;
     if (number > 0 && !this.#hasLast()) throw new StoreReplaced();
     if (batch.bytes > this.left) {
@@ -88,8 +91,17 @@ export class JournalWriter {
     const { offset } = this.#end;
     const place = placeOf(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
     const segments = this.segments.count;
-    const { trimMark, threads, window } = head;
-    const whole = { trimMark, threads, window, number: number + 1, before, first, segments };
+    const { trimMark, threads, window, hasNoTrims = false } = head;
+    const whole = {
+      trimMark,
+      threads,
+      window,
+      hasNoTrims,
+      number: number + 1,
+      before,
+      first,
+      segments,
+    };
     const bytes = batch.finish(this.#shape.id, place, whole);
     writeWhole(this.file, bytes, place);
     this.file.sync();

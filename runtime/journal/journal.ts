@@ -20,6 +20,7 @@ import { JournalStep } from './journal-step.ts';
 import { JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
+import { evict } from './window.ts';
 
 /** Below zero, unlike those of the client. */
 const TIMER_STEP = -1;
@@ -182,6 +183,7 @@ export class Journal implements Actor {
     const isCarried = this.#steps !== undefined && mark > this.#seenMark && !this.#isAsked;
     this.#seenMark = mark;
     const nowMs = this.#client.context.now();
+    if (this.#steps !== undefined) evict(this.#client);
     if (isCarried) {
       this.#carriedMs = nowMs + LOOK_MS_MAX;
       return this.#lookIn(CALLERS_MS);
@@ -241,7 +243,8 @@ export class Journal implements Actor {
     const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isInPlace(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
-    const { end, window } = new JournalReader(file, STORE_NAME, shape).read();
+    const { end, window, mayHaveTrims } = new JournalReader(file, STORE_NAME, shape).read();
+    if (mayHaveTrims) client.memory.sharedFile.noteTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
     const batches = new LogBatches(client, shape.segmentBytes);
     const writer = new JournalWriter(file, shape, end);

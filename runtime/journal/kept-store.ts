@@ -1,7 +1,7 @@
 /**
  * The owner's side of a log on disk. Opening has two phases, so that a refused open changes nothing:
  *
- *   fill()     reads the store into memory. A new or larger store is prepared under a temporary name
+ *   fill()     finds the end of the store. A new or larger store is prepared under a temporary name
  *   commit()   once nothing can refuse the open any more: the first write to the store
  *
  * In between the owner holds the file's write lock (JournalPen), which keeps the journal away from the file.
@@ -9,6 +9,7 @@
 
 import { randomInt } from 'node:crypto';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { Pen } from '../../shared-memory/journal-pen.ts';
@@ -20,12 +21,12 @@ import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter, RUN_BYTES } from './batch.ts';
 import type { FileIdentity } from './disk-folder.ts';
+import { readFromStore } from './file-reader.ts';
 import { firstWindow } from './grant-windows.ts';
 import type { JournalFile } from './journal-folder.ts';
 import { type JournalContents, JournalReader, settle } from './journal-reader.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { checkNotMoved } from './moved-store.ts';
-import { Refill } from './refill.ts';
 import { hasStore, type StoreDirectory, takeDirectory, unusable } from './store-directory.ts';
 import {
   beginStore,
@@ -37,7 +38,18 @@ import {
   type StoreFile,
 } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import { grownSizes, ID_END, type StoreShape, shapeOf, upgradeFormat } from './store-shape.ts';
+import {
+  grownSizes,
+  ID_END,
+  limitOf,
+  type StoreShape,
+  shapeOf,
+  upgradeFormat,
+} from './store-shape.ts';
+import { openWindow } from './window.ts';
+
+/** A store that was used with some limit can exceed it: by this share, and by as much again up to these bytes. */
+const [EXCESS_SHARE, EXCESS_BYTES] = [1 / 2, 16 * 2 ** 20];
 
 export interface Recovered {
   /** Positions that are here again. */
@@ -54,6 +66,8 @@ export class KeptStore {
   #contents: JournalContents | undefined;
   /** Whether #store still has the temporary name. */
   #isUnnamed = false;
+  /** The log whose threads read #store. */
+  #memory: LogMemory | undefined;
   file: FileIdentity | undefined;
 
   private constructor(directory: StoreDirectory) {
@@ -89,7 +103,7 @@ export class KeptStore {
     const directory = this.#directory.path;
     const shape = this.#store?.shape;
     if (shape === undefined) return { ...options, directory };
-    const { logBytes, backpointers, entryBytesMax } = shape;
+    const { backpointers, entryBytesMax } = shape;
     if ((options.backpointers ?? backpointers) !== backpointers) {
       throw invalid('backpointers', options.backpointers, `${backpointers}, as the store was made`);
     }
@@ -100,16 +114,19 @@ export class KeptStore {
     // Another number of replicas leaves the number of chains, and so the log's capacity, as it is.
     const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
     const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
-    const made = { logBytes, storageUnits, replicas, backpointers, entryBytesMax };
+    const made = { logBytes: limitOf(shape), storageUnits, replicas, backpointers, entryBytesMax };
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     return { ...made, ...Object.fromEntries(given), directory };
   }
 
-  /** For a move to etcd: the log is opened in memory, so the store stays as it is if the move fails. */
+  /** For a move to etcd: the log has no journal, so the store stays as it is if the move fails. */
   toMove(options: OpenOptions) {
     checkOpenOptions(options);
     return {
-      checked: checkOpenOptions({ ...options, directory: undefined, durability: undefined }),
+      checked: {
+        ...checkOpenOptions({ ...options, directory: undefined, durability: undefined }),
+        hasWindow: true,
+      },
       fill: (memory: LogMemory, checked: LogOptions) => this.fill(memory, checked),
       close: () => this.close(),
     };
@@ -120,8 +137,14 @@ export class KeptStore {
     const startedMs = performance.now();
     try {
       const store = this.#store ?? this.#beginNew(shapeOf(options, randomInt(ID_END)));
-      const { end, cutBytes } = (this.#contents = fillFrom(store, memory));
+      const found = new JournalReader(store.file, STORE_NAME, store.shape).look();
+      const { end, cutBytes, recordBytes } = found;
+      checkFits(recordBytes, store.shape, options);
+      this.#contents = found;
       if (options.isKept) this.#grow(store, options);
+      this.#memory = memory;
+      fillFrom(this.#store ?? store, memory, this.#contents);
+      readFromStore(memory);
       this.file = await this.#directory.lock.holdStore(this.#isUnnamed ? NEW_NAME : STORE_NAME);
       const ms = performance.now() - startedMs;
       return { positions: end.mark - end.trimMark, cutBytes, ms };
@@ -140,7 +163,6 @@ export class KeptStore {
       beginAppends(store, contents, memory);
       if (this.#isUnnamed) nameStore(folder);
       this.#isUnnamed = false;
-      store.file.close();
     } catch (error) {
       throw unusable(path, error);
     }
@@ -162,6 +184,7 @@ export class KeptStore {
   }
 
   async close(): Promise<void> {
+    this.#memory?.sharedFile.close();
     try {
       this.#store?.file.close();
       if (this.#isUnnamed) removeUnnamed(this.#directory.folder);
@@ -192,19 +215,26 @@ export class KeptStore {
   }
 }
 
-/**
- * What a store holds becomes a log with a first projection. Its sequencer has to be built after that. Writes
- * nothing to the store.
- */
-export function fillFrom({ file, shape }: StoreFile, memory: LogMemory): JournalContents {
-  const refill = new Refill(memory);
-  const contents = new JournalReader(file, STORE_NAME, shape).look(refill);
-  const { end, threads, window } = contents;
-  refill.absent(end.mark, window, Absent.JUNK);
-  const tail = end.mark + window;
-  refill.end(tail);
-  memory.threads.numberFrom(threads);
-  memory.sequencer.raiseDurableMark(tail);
+/** Throws ERR_INVALID_ARGUMENT if a limit below the remembered one is far too small for the store's contents. */
+function checkFits(recordBytes: readonly number[], shape: StoreShape, options: LogOptions): void {
+  const limit = (options.logBytes * options.storageUnits) / options.replicas;
+  if (limit >= (limitOf(shape) * shape.storageUnits) / shape.replicas) return;
+  const bytes = recordBytes.reduce((sum, one) => sum + one, 0);
+  // The first segment may be trimmed almost to its end.
+  const allowed = limit * (1 + EXCESS_SHARE) + Math.min(limit, EXCESS_BYTES);
+  if (bytes - (recordBytes.length > 1 ? recordBytes[0] : 0) <= allowed) return;
+  const text = `what the store holds does not fit into the log: bytes=${bytes}, logBytes=${options.logBytes}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, raise logBytes`);
+}
+
+/** Makes the log continue the store, whose file must stay open. Writes nothing to it. See openWindow(). */
+export function fillFrom(
+  store: StoreFile,
+  memory: LogMemory,
+  contents = new JournalReader(store.file, STORE_NAME, store.shape).look(),
+): JournalContents {
+  openWindow(memory, store, contents, contents.window);
+  const tail = memory.sequencer.tail();
   // BEFORE other threads have the memory: marks the log as one on disk, and grants no position yet.
   if (memory.sizes.isKept) memory.sequencer.grantBelow(tail);
   return contents;
@@ -229,12 +259,12 @@ export function beginAppends(
 function writeOpened(
   file: JournalFile,
   shape: StoreShape,
-  { end, threads, window }: JournalContents,
+  { end, threads, window, mayHaveTrims }: JournalContents,
   first: number,
 ): void {
   const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
   batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
   for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
-  const head = { trimMark: end.trimMark, threads, window: first };
+  const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
   new JournalWriter(file, shape, end).write(batch, head);
 }

@@ -6,13 +6,14 @@ import { assert } from '../../shared-memory/assert.ts';
 import { lockedBy } from './directory-holder.ts';
 import { holderOf } from './directory-lock.ts';
 import { DiskFolder, unlessMissing, writtenMs } from './disk-folder.ts';
+import { readFromStore } from './file-reader.ts';
 import type { JournalFile } from './journal-folder.ts';
 import { type JournalContents, JournalReader } from './journal-reader.ts';
 import type { JournalEnd } from './journal-writer.ts';
-import { Refill } from './refill.ts';
 import { placeOf } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
+import { openWindow } from './window.ts';
 
 export class ReadOnlyStore implements Disposable {
   readonly directory: string;
@@ -22,6 +23,7 @@ export class ReadOnlyStore implements Disposable {
   readonly #file: JournalFile;
   readonly #writtenMs: number | undefined;
   #contents: JournalContents | undefined;
+  #memory: LogMemory | undefined;
 
   /** Reads the shape, also of a store that is open elsewhere. ERR_INVALID_ARGUMENT if there is no store. */
   constructor(directory: string) {
@@ -54,13 +56,12 @@ export class ReadOnlyStore implements Disposable {
     return last && placeOf(last.index, this.shape.segmentBytes) + offset;
   }
 
-  /** Fills a log that no other thread knows yet. Throws ERR_CORRUPT with file and offset. */
+  /** Opens a window on the store, in a log that no other thread knows yet. ERR_CORRUPT with file and offset. */
   fill(memory: LogMemory): undefined {
-    const refill = new Refill(memory);
-    this.#contents = new JournalReader(this.#file, STORE_NAME, this.shape).look(refill);
-    const { end, threads } = this.#contents;
-    memory.threads.numberFrom(threads);
-    refill.end(end.mark);
+    this.#contents = new JournalReader(this.#file, STORE_NAME, this.shape).look();
+    openWindow(memory, { file: this.#file, shape: this.shape }, this.#contents, 0);
+    readFromStore(memory);
+    this.#memory = memory;
   }
 
   get contents(): JournalContents {
@@ -69,6 +70,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#memory?.sharedFile.close();
     this.#file.close();
   }
 

@@ -5,7 +5,7 @@
  * There is always a free one more than is needed, and each batch says how many there are. So if the end of
  * the file is cut off with whatever was in it, a batch before it tells.
  */
-import { type JournalFile, writeWhole } from './journal-folder.ts';
+import { type JournalFile, type ReadableFile, writeWhole } from './journal-folder.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
 /** That a store begins with: one to use, and one more. */
@@ -74,7 +74,7 @@ export function placeOf(index: number, segmentBytes: number): number {
 }
 
 /** Whole ones: the process may have ended while the file grew. */
-export function segmentsIn(file: JournalFile, segmentBytes: number): number {
+export function segmentsIn(file: ReadableFile, segmentBytes: number): number {
   return Math.max(0, Math.floor((file.size() - SHAPE_BYTES) / segmentBytes));
 }
 

@@ -14,7 +14,12 @@
 
 import { crc32 } from 'node:zlib';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
-import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
+import {
+  footprintMax,
+  type LogSizes,
+  NOMINAL_LOG_BYTES,
+  nominalBytes,
+} from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
@@ -32,7 +37,7 @@ const TEXT_AT = 16;
 /** Opening reads at least two of them, and a batch may leave a part of each empty. */
 const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
-/** Of the log's memory: what is not trimmed is at most as much, and a part of a segment is lost. */
+/** A store with a small limit has at least this many, since a part of the first and of the last is unused. */
 const SEGMENTS = 32;
 
 export interface StoreShape {
@@ -41,7 +46,10 @@ export interface StoreShape {
   readonly segmentBytes: number;
   readonly backpointers: number;
   readonly entryBytesMax: number;
+  /** See limitOf(). */
   readonly logBytes: number;
+  /** Whether `logBytes` was given explicitly. Format 1 does not record that. */
+  readonly hasLimit?: boolean;
   readonly storageUnits: number;
   readonly replicas: number;
 }
@@ -52,12 +60,30 @@ export interface StoreHeader {
 }
 
 export function shapeOf(sizes: LogSizes, id: number): StoreShape {
-  const { backpointers, entryBytesMax, logBytes, storageUnits, replicas } = sizes;
+  const { backpointers, entryBytesMax, storageUnits, replicas } = sizes;
+  const [logBytes, hasLimit] = [nominalBytes(sizes), Number.isFinite(sizes.logBytes)];
   const largest = alignUp(footprintMax(sizes) + BATCH_HEADER_BYTES, SHAPE_BYTES);
   const part = ceilPowerOfTwo((logBytes * storageUnits) / replicas / SEGMENTS);
   const usual = Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, part));
   const segmentBytes = Math.max(largest, usual);
-  return { id, segmentBytes, backpointers, entryBytesMax, logBytes, storageUnits, replicas };
+  return {
+    id,
+    segmentBytes,
+    backpointers,
+    entryBytesMax,
+    logBytes,
+    hasLimit,
+    storageUnits,
+    replicas,
+  };
+}
+
+/** The remembered limit; Infinity: none. In format 1, only a value other than the old default was chosen. */
+export function limitOf({
+  logBytes,
+  hasLimit = logBytes !== NOMINAL_LOG_BYTES,
+}: Pick<StoreShape, 'logBytes' | 'hasLimit'>): number {
+  return hasLimit ? logBytes : Number.POSITIVE_INFINITY;
 }
 
 /**
@@ -67,9 +93,9 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
 export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undefined {
   const chainsOf = (one: StoreShape | LogSizes): number => one.storageUnits / one.replicas;
   const chains = Math.max(chainsOf(shape), chainsOf(sizes));
-  const logBytes = Math.max(shape.logBytes, sizes.logBytes);
+  const logBytes = Math.max(limitOf(shape), sizes.logBytes);
   const entryBytesMax = Math.max(shape.entryBytesMax, sizes.entryBytesMax);
-  const isSame = logBytes === shape.logBytes && entryBytesMax === shape.entryBytesMax;
+  const isSame = logBytes === limitOf(shape) && entryBytesMax === shape.entryBytesMax;
   if (isSame && chains === chainsOf(shape)) return undefined;
   // The remembered sizes must be valid options.
   const replicas = Math.min(shape.replicas, Math.floor(STORAGE_UNITS_MAX / chains));

@@ -16,12 +16,11 @@ export class EntryAppends {
   #underWay = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  /** `urgent`: they may use the headroom of a full log. */
+  /** `urgent`: see Appended. */
   constructor(client: LogAccess, urgent = true) {
     this.#client = client;
     this.#urgent = urgent;
-    // Within a process there is nothing to wait for, and in a log that is nearly full several would take each
-    // other's room.
+    // Within a process there is nothing to wait for.
     this.#underWayMax = client.gateway === undefined ? 1 : UNDER_WAY_MAX;
   }
 

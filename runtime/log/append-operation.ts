@@ -87,7 +87,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
 
   /** Takes a copy of the payload; false when the log has no room for it. */
   prepare({ payload, streams, urgent, kind }: Appended, completion: Completion<number>): boolean {
-    const { memory, map } = this.#client;
+    const { memory, map, space } = this.#client;
     this.#completion = completion;
     this.urgent = urgent;
     this.hasToken = false;
@@ -100,6 +100,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#begunMs = isTimed ? this.#client.context.now() : undefined;
     this.header.payloadBytes = payload.length;
     this.header.streamCount = streams.length;
+    space.inFlight += space.footprint(payload.length, streams.length);
     for (let i = 0; i < streams.length; i++) this.streams[i] = streams[i];
     this.#headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
     this.size = MESSAGE_HEADER_WORDS + this.#headersWords;
@@ -177,6 +178,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     memory.views.ring();
     counters.appends++;
     counters.appendedBytes += this.header.payloadBytes;
+    this.#client.space.add(this.header.payloadBytes, this.header.streamCount);
     if (this.#begunMs !== undefined) counters.timed(context.now() - this.#begunMs);
     this.#end()?.done(position);
   }
@@ -188,6 +190,9 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   #end(): Completion<number> | undefined {
     const completion = this.#completion;
     this.#completion = this.#copy = undefined;
+    const { space } = this.#client;
+    if (completion)
+      space.inFlight -= space.footprint(this.header.payloadBytes, this.header.streamCount);
     this.#unstage();
     this.#client.recycle(this);
     return completion;
@@ -218,7 +223,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     const bytes = alignUp(payloadAt + payload.length, ENTRY_ALIGNMENT);
     this.extent = extent;
     for (const unit of extent.chain) {
-      const offset = client.staging(unit).take(bytes, this.urgent);
+      const offset = client.staging(unit).take(bytes);
       if (offset === 0) {
         this.#unstage();
         for (const replica of extent.chain) client.staging(replica).yield();

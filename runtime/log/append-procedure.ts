@@ -101,15 +101,16 @@ function* reactToRefusal(
       return yield* afterRefusal(client, deadline, epoch, outcome, client.map.sequencer);
     case SEQUENCER_BUSY:
       // Only the disk can allow further positions.
-      if (sequencer.tail() >= sequencer.grantLimit()) {
-        if (client.membership.keepsJournalAway?.()) throw journalAwayError('nothing was changed');
-        yield* hurryJournal(client);
-      }
+      if (sequencer.tail() >= sequencer.grantLimit()) yield* waitForJournal(client);
       return yield* freeSequencer(deadline, patience);
     case SlotOutcome.FULL: {
       const { extents, from } = client.map.active;
       if (extents.some(({ chain }) => chain.length === 0)) throw lostError(client, from);
-      throw new TangoError('ERR_LOG_FULL', 'the log has no room: trim, or open a larger one');
+      if (!sequencer.isKept)
+        throw new TangoError('ERR_LOG_FULL', 'the log has no free position: trim it');
+      // The journal frees slots by evicting durable positions.
+      yield* waitForJournal(client);
+      return yield* freeSequencer(deadline, patience);
     }
     case DISK_FULL:
     case DISK_FAILED:
@@ -121,6 +122,11 @@ function* reactToRefusal(
     case NO_ANSWER:
       if (deadline.passed) throw lateError('a token', 'nothing was appended');
   }
+}
+
+function* waitForJournal(client: LogAccess): Procedure<void> {
+  if (client.membership.keepsJournalAway?.()) throw journalAwayError('nothing was changed');
+  yield* hurryJournal(client);
 }
 
 /** Without a sequencer: the first position that is neither written nor tried (protocol.md#no-sequencer). */
@@ -179,6 +185,7 @@ function* writeChain(
         // Below the head: the value was completed by another thread and trimmed; the append took place.
         if (!atHead) append.index++;
         else if (!uncertain) return 'lost';
+        else if (client.isEvicted(position)) return yield* settle(client, append, deadline);
         else throw unknownFate(append, 'it was trimmed meanwhile');
         break;
       case SlotOutcome.SEALED:
@@ -235,6 +242,9 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
       if (!isOwn) yield* completePosition(client, header.position);
       return isOwn;
     }
+  }
+  if (client.isEvicted(header.position)) {
+    return (yield* settle(client, append, new Deadline(client))) === 'done';
   }
   // Trimmed during this look, and written before: there is no telling whose value it was.
   throw unknownFate(append, 'it was trimmed meanwhile');

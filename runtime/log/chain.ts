@@ -14,7 +14,7 @@ import { afterRefusal, Deadline, lateError } from './deadline.ts';
 import { untilKept } from './kept.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
-import { lostError } from './look.ts';
+import { Look, lostError } from './look.ts';
 import { ACTOR_EXITED, type Call, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**
@@ -48,9 +48,9 @@ export class Chain {
     if (this.units.length === 0 && !this.isForgotten) throw lostError(client, position);
   }
 
-  /** Below a prefix trim a projection no longer says where positions were. */
+  /** Below a prefix trim or the window, a projection no longer says where positions were. */
   get isForgotten(): boolean {
-    return this.units.length === 0 && this.position < this.client.memory.sequencer.trimMark();
+    return this.units.length === 0 && this.position < this.client.memory.sequencer.memoryMark();
   }
 
   /** Only then does what was seen of the units count: one may have been wiped, or have left the chain. */
@@ -98,6 +98,15 @@ function* askUnit(
  * Returns what it holds from now on. A filler that loses the head to a writer adopts its value.
  */
 export function* fillPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
+  const entry = yield* fillInUnits(client, position);
+  // AFTER the units: they also answer "trimmed" for a position that they have dropped because it is on disk.
+  if (entry.kind !== 'trimmed' || !client.isEvicted(position)) return entry;
+  const found = new Look(client).read(position, copyEntry);
+  assert(found !== 'undecided', 'a position in the file is decided');
+  return typeof found === 'string' ? { kind: found, position } : found;
+}
+
+function* fillInUnits(client: LogAccess, position: Position): Procedure<LogEntry> {
   for (const chain = new Chain(client, position); ; chain.begin()) {
     if (chain.isForgotten) return { kind: 'trimmed', position };
     let atHead: number | undefined = chain.look(0);
@@ -197,19 +206,19 @@ export function stageCopy(
   // No unit of the latest projection is wiped in this flight.
   if (!client.map.has(source) || !client.map.has(target) || !client.isCurrent) return undefined;
   const { memory } = client;
-  const { reader, words } = memory.unit(source);
-  const { chunks, words: targetWords } = memory.unit(target);
+  const { reader } = memory.unit(source);
+  const { chunks } = memory.unit(target);
   if (memory.locate(source, address, position) !== SlotOutcome.WRITTEN) return undefined;
   const from = reader.entryOffset;
   const bytes = alignUp(reader.payloadOffset + reader.payloadBytes - from, ENTRY_ALIGNMENT);
   if (bytes > chunks.chunkBytes) return undefined;
-  const offset = client.staging(target).take(bytes, true);
+  const offset = client.staging(target).take(bytes);
   if (offset === 0) {
     throw new TangoError('ERR_LOG_FULL', 'no room to complete a value', { position });
   }
   const settle = (): void => client.staging(target).settle(offset);
-  const entry = words.subarray(from / WORD_BYTES, (from + bytes) / WORD_BYTES);
-  targetWords.set(entry, offset / WORD_BYTES);
+  const entry = reader.words.subarray(from / WORD_BYTES, (from + bytes) / WORD_BYTES);
+  memory.unit(target).words.set(entry, offset / WORD_BYTES);
   if (!reader.confirm(address)) {
     settle();
     return undefined;
@@ -256,7 +265,8 @@ function* pushDown(chain: Chain): Procedure<LogEntry | undefined> {
 
 /** Trims one position below the tail on every replica, head first; an undecided one is filled. */
 export function* trimPosition(client: LogAccess, position: Position): Procedure<void> {
-  if ((yield* fillPosition(client, position)).kind === 'trimmed') return;
+  const isTrimmed = (yield* fillInUnits(client, position)).kind === 'trimmed';
+  if (isTrimmed && !client.isEvicted(position)) return;
   for (const chain = new Chain(client, position); !chain.isForgotten; chain.begin()) {
     // Copies FIRST: a unit that joins the chain later must not bring back what was trimmed.
     if ((yield* forgetInCopies(chain)) && (yield* trimAll(chain)) !== undefined) break;
@@ -306,11 +316,16 @@ export function* trimPrefix(
   if (end > sequencer.trimMark()) yield* untilKept(client, client.tail());
   // AFTER that: it takes as long as the disk does, and what was held meanwhile counts.
   const position = Math.min(end, lowestHold());
-  const trim = { client, position, deadline: new Deadline(client) };
   sequencer.raiseTrimMark(position);
-  while (!(yield* trimUnits(trim)));
-  sequencer.raiseDecidedMark(position);
+  yield* dropFromUnits(client, position);
   client.counters.trims++;
+}
+
+/** Frees the memory of the positions below `position`. AFTER the trim mark or the window mark has reached it. */
+export function* dropFromUnits(client: LogAccess, position: Position): Procedure<void> {
+  const trim = { client, position, deadline: new Deadline(client) };
+  while (!(yield* trimUnits(trim)));
+  client.memory.sequencer.raiseDecidedMark(position);
 }
 
 /** Trims every unit below the position. False: start over. */

@@ -29,7 +29,6 @@ export class LaneKeeper {
   append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
-    urgent: boolean,
     kind: EntryKind,
     seen?: number,
     only?: number,
@@ -43,12 +42,10 @@ export class LaneKeeper {
     let position = DECLINED;
     flight.enter();
     try {
-      position =
-        this.#lane?.append(payload, streams, urgent, kind, sequence, seen, only) ?? DECLINED;
+      position = this.#lane?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
       if (position === DECLINED) {
         if (only !== undefined && !client.memory.sequencer.isTail(only)) return DECLINED;
-        position =
-          this.#look()?.append(payload, streams, urgent, kind, sequence, seen, only) ?? DECLINED;
+        position = this.#look()?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
       }
     } catch (error) {
       // The caller's stack may be full. The entry may be in the log: no other one gets its number.
@@ -70,6 +67,7 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
+    client.space.add(length, streams.length);
     if (begunMs !== undefined) {
       counters.timed(client.context.now() - begunMs);
       client.onTimedAppend();

@@ -14,17 +14,18 @@ import { NOWHERE, Staging, type StagingPlace } from '../../shared-memory/staging
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
 import { publish } from './events.ts';
+import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 import type { Completion } from './settled.ts';
 
-/** Once this part of a unit is in use, its actor should be there to reclaim memory. */
-const UNSERVED_PART = 1 / 32;
+/** Once this much of a unit is in use, its actor should be there to reclaim memory. */
+const UNSERVED_BYTES = 4 * 1024 * 1024;
 
 /** What is appended; the arguments are valid. */
 export interface Appended {
   readonly payload: Uint8Array;
   readonly streams: ArrayLike<number>;
-  /** It may use the headroom of a full log. */
+  /** It frees space, as a checkpoint or a deletion does: neither the limit nor a full disk refuses it. */
   readonly urgent: boolean;
   readonly kind: EntryKind;
 }
@@ -58,6 +59,7 @@ export abstract class LogAccess {
   /** Of a thread that does not change the log by itself. */
   abstract readonly gateway: GatewayCalls | undefined;
   readonly counters: Tally;
+  readonly space: LogSpace;
   readonly scratch = new PayloadScratch();
   /** Threads that are presumed dead although they have not exited. */
   readonly suspects = new Set<ThreadIndex>();
@@ -92,6 +94,7 @@ export abstract class LogAccess {
     this.membership = options.membership;
     this.#repair = options.repair;
     this.map = map;
+    this.space = new LogSpace(this);
   }
 
   /**
@@ -127,6 +130,12 @@ export abstract class LogAccess {
     const isTail = this.tail() <= position;
     if (this.isCurrent && knowsTail(memory, this.map)) this.#tailEpoch = this.map.epoch;
     return isTail;
+  }
+
+  /** Whether `position` is read from the store's file: the storage units may have dropped it. */
+  isEvicted(position: number): boolean {
+    const { file, sequencer } = this.memory;
+    return file !== undefined && position < sequencer.windowMark();
   }
 
   /** This thread moves the log to a cluster: no thread appends until its event loop has the answer. */
@@ -196,7 +205,7 @@ export abstract class LogAccess {
     this.#places[index] ??= {
       unit,
       staging: new Staging(chunks, this.incarnation, (chunk) => {
-        if (chunk > chunks.count * UNSERVED_PART) this.needsActors();
+        if (chunk * chunks.chunkBytes > UNSERVED_BYTES) this.needsActors();
       }),
     };
     return this.#places[index].staging;
@@ -205,6 +214,7 @@ export abstract class LogAccess {
   /** Gives back the staging chunks in which nothing is under way; they are leased again when needed. */
   rest(): void {
     this.memory.sequencer.recover(this.incarnation);
+    this.space.flush();
     this.inFlight(() => {
       for (const place of this.#places) place?.staging.leave();
     });

@@ -8,6 +8,7 @@
  * position is lost, until the projection has proved to be the latest one still.
  */
 import { TangoError } from '../../actors/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogAccess } from './log-access.ts';
@@ -20,7 +21,7 @@ export class Look {
   readonly #client: LogAccess;
   /** Has located the entry that was found. */
   reader!: EntryReader;
-  /** Of that entry, in its storage unit. */
+  /** Of that entry, in its storage unit or in the file. */
   address = 0;
 
   constructor(client: LogAccess) {
@@ -62,9 +63,27 @@ export class Look {
 
   #under(position: Position): Found | 'lost' {
     const client = this.#client;
-    const { map, memory } = client;
+    const { memory } = client;
     // A prefix trim takes place in one step for every chain, whatever its units know of it yet.
     if (position < memory.sequencer.trimMark()) return 'trimmed';
+    if (client.isEvicted(position)) return this.#inFile(position);
+    const found = this.#inUnits(position);
+    // AFTER the units: the window mark is raised before they drop a position.
+    return found !== 'entry' && client.isEvicted(position) ? this.#inFile(position) : found;
+  }
+
+  #inFile(position: Position): Found {
+    const { file } = this.#client.memory;
+    assert(file !== undefined, 'a log with a window has a file');
+    const found = file.at(position);
+    this.reader = file.reader;
+    this.address = position;
+    return found;
+  }
+
+  #inUnits(position: Position): Found | 'lost' {
+    const client = this.#client;
+    const { map, memory } = client;
     const { chain } = map.extentOf(position);
     // At or above the tail nothing can be lost yet.
     if (chain.length === 0) return position < client.tail() ? 'lost' : 'undecided';

@@ -59,21 +59,17 @@ export function* pause(pauseMs: number): Procedure<void> {
   yield { pauseMs };
 }
 
-/** Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns whether it ran to its end. */
-export function* unlessCancelled(
-  procedure: Procedure<void>,
+/** Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns its result; undefined if abandoned. */
+export function* unlessCancelled<T>(
+  procedure: Procedure<T>,
   isCancelled: () => boolean,
-): Procedure<boolean> {
+): Procedure<T | undefined> {
   try {
-    for (
-      let step = procedure.next(AFTER_PAUSE);
-      !step.done;
-      step = procedure.next(yield step.value)
-    ) {
-      if (isCancelled()) return false;
+    for (let step = procedure.next(AFTER_PAUSE); ; step = procedure.next(yield step.value)) {
+      if (step.done) return step.value;
+      if (isCancelled()) return undefined;
     }
-    return true;
   } finally {
-    procedure.return();
+    procedure.return(undefined as T);
   }
 }

@@ -61,6 +61,8 @@ export function isPrefixTrimmed(client: LogAccess, position: Position): boolean 
     const { map, memory } = client;
     const mark = memory.sequencer.trimMark();
     if (position < mark) return true;
+    // With a window, the watermarks only tell which positions are in memory.
+    if (memory.file !== undefined) return false;
     // Lost is not trimmed, and there is no telling which lost positions had been.
     const isLost = map.projection.ranges.some(
       ({ from, to = Number.POSITIVE_INFINITY, extents }) =>

@@ -13,7 +13,7 @@ import { Transactions } from './changes/transactions.ts';
 import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
-import { growthOf } from './checkpoints/growth.ts';
+import { DataLimit } from './checkpoints/data-limit.ts';
 import { Directory } from './hosting/directory.ts';
 import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
@@ -35,7 +35,7 @@ import {
   unwritten,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
-import { isOfCheckpoint, type ObjectId, type ObjectRecord, type Update } from './records/record.ts';
+import { isOfCheckpoint, type ObjectId, type Update } from './records/record.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { encodeKey } from './values/object-key.ts';
 import { ViewDigests } from './view-digests.ts';
@@ -43,7 +43,7 @@ import { ViewDigests } from './view-digests.ts';
 export interface ViewsOptions {
   readonly link: ViewsLink;
   readonly gate: OpenGate;
-  /** How full the log's memory is, from 0 to 1, when it is compacted; 0: never. */
+  /** The option `compaction.trigger`; 0: there is no compaction. */
   readonly compactAt: number;
   /** Classes whose objects this thread can make views of without hosting them. */
   readonly types: readonly ObjectType<unknown>[];
@@ -53,7 +53,7 @@ export class Views {
   readonly client: LogClient;
   readonly precedence: Precedence;
   readonly session: Sessions['own'];
-  readonly room: Checkpointer['room'];
+  readonly limit: DataLimit;
   readonly line: CallLine;
   readonly link: ViewsLink;
   readonly gate: OpenGate;
@@ -89,9 +89,9 @@ export class Views {
     this.precedence = new Precedence(client, this.playback);
     this.hosted = new HostedObjects(this, types);
     this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
-    this.checkpointer = new Checkpointer(this, compactAt > 0);
-    this.compaction = new Compaction(client, this.checkpointer, this.requests, compactAt);
-    this.room = this.checkpointer.room;
+    this.checkpointer = new Checkpointer(this);
+    this.compaction = new Compaction(this, compactAt);
+    this.limit = new DataLimit(this);
     this.straight = new Straight(this);
     link.rested = () => this.straight.lookAgain();
     this.outbox = new Outbox(this);
@@ -139,9 +139,9 @@ export class Views {
     return this.playback.position;
   };
 
-  /** Call now and then: others may wait for a checkpoint, or this thread may have time for one. */
+  /** Call now and then: others may wait for a checkpoint, or the data may have shrunk. */
   tend(): void {
-    this.requests.lookForRest();
+    this.compaction.tend();
     this.#time.tend();
     this.compactSoon();
   }
@@ -178,7 +178,7 @@ export class Views {
   /** See Tango.checkpoint. */
   async checkpoint(): Promise<Position> {
     this.gate.check();
-    return this.run(this.checkpointer.checkpoint());
+    return this.run(this.compaction.checkpoint());
   }
 
   /** See Tango.forget. */
@@ -186,7 +186,7 @@ export class Views {
     this.gate.check();
     checkPosition(position);
     if (position > this.client.tail()) throw unwritten(position);
-    await this.run(this.checkpointer.forget(position));
+    await this.run(this.compaction.history.forget(position));
   }
 
   #listener({ client }: ViewsLink): PlaybackListener {
@@ -202,12 +202,12 @@ export class Views {
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
-        this.compaction.marked();
         // A thread compares its own marks itself.
         if (writer !== client.incarnation) this.#digests.marked(position + 1);
       },
       checkpointed: (index) => {
         this.checkpointer.checkpointed(index);
+        this.requests.checkpointed(index.covered);
         this.compaction.checkpointed(index);
         this.#digests.checkpointed(index);
       },
@@ -221,8 +221,7 @@ export class Views {
     if (!this.isOpening) yield* this.requests.wait(position);
   }
 
-  readonly growthOf = (records: readonly ObjectRecord[]): number =>
-    this.playback.onTrial(() => growthOf(records, (object) => this.#trialled(object)));
+  readonly now = (): number => this.#time.now();
 
   readonly lowestHold = (): Position => this.holds.lowestOfAll(this.client.memory.threads);
 
@@ -344,7 +343,7 @@ export class Views {
   compactSoon(): void {
     if (!this.compaction.isDue() || !this.gate.isOpen) return;
     this.straight.lookAgain();
-    // If it fails, it is tried again when the log is fuller; once the log is full, the error says why.
+    // If it fails, it is tried again when the log has grown.
     this.link.run(this.compaction.run()).catch(() => {});
   }
 
@@ -354,11 +353,6 @@ export class Views {
     this.compactSoon();
     if (isBlocking && this.compaction.isBusy) this.link.work();
   };
-
-  /** undefined while a body runs, since the views then contain its own changes. */
-  #trialled(object: ObjectId): ObjectPlayer | undefined {
-    return this.transactions.current === undefined ? this.hosted.healthy(object) : undefined;
-  }
 
   readonly run = <T>(procedure: Procedure<T>): Promise<T> =>
     this.gate.run(this.link.run(procedure));

@@ -1,7 +1,7 @@
 /** What `open` accepts, with defaults and checks. */
 import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
-import { footprintMax, type LogSizes } from '../../actors/log-memory.ts';
+import { footprintMax, type LogSizes, nominalBytes } from '../../actors/log-memory.ts';
 import { ACTOR_THREADS_MAX, actorThreadsFor } from '../../actors/placement.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { BACKPOINTERS_MAX, BACKPOINTERS_MIN } from '../../shared-memory/sequencer-layout.ts';
@@ -10,7 +10,6 @@ import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { checkDurability, type Durability } from '../log/durability.ts';
-import { COMPACT_AT } from '../objects/checkpoints/compaction.ts';
 
 export interface OpenOptions {
   /**
@@ -39,13 +38,17 @@ export interface OpenOptions {
    */
   readonly actorThreads?: number | undefined;
   /**
-   * Memory of one storage unit, 64 KiB … 2 GiB; default 256 MiB. Touched as it is used. It has to hold
-   * the states of all objects twice, until the first of two checkpoints is trimmed, and the changes in
-   * between. So with small changes the states may take about 45 % of it, and a single value that is set
-   * again and again about 30 %. A change beyond that is refused with ERR_LOG_FULL, which tells the
-   * sizes, and nothing of it is appended.
+   * Limits the size of the log, for each chain of storage units: 64 KiB … 2 GiB, or Infinity. By default only
+   * the disk limits a store, and a log in memory grows up to 2 GiB. The data of all objects may take 45 % of
+   * the limit. Beyond that, a change that adds data is refused with ERR_LOG_FULL; deletions always go through.
    */
   readonly logBytes?: number | undefined;
+  /**
+   * How many bytes of changes the log keeps for `at()`, feeds and `log.read`: 0 or more, or Infinity. Default:
+   * 112 MiB, or 7/16 of `logBytes`. If you set it, the log also keeps what open feeds and snapshots need.
+   * History gives way when the log reaches its limit or the disk fills up. Needs `compaction`.
+   */
+  readonly historyBytes?: number | undefined;
   /** Bytes of the largest payload, 1 … 64 MiB; default 64 KiB. */
   readonly entryBytesMax?: number | undefined;
   /** Threads attached at once, the owner included, 1 … 1024; default: four for each core, at least 256. */
@@ -61,10 +64,10 @@ export interface OpenOptions {
   /** K: backpointers per stream and entry, 4 … 16, a multiple of 4; default 4. */
   readonly backpointers?: number | undefined;
   /**
-   * Takes a checkpoint of all objects and trims the log once this fraction of its memory is in use,
-   * above 0 and below 1, or earlier if a checkpoint would no longer fit. true (default): 0.5; false:
-   * never, and `checkpoint` and `forget` are up to you. Entries of `log.append` are trimmed with the
-   * rest, and a log without objects is left alone.
+   * Whether the log writes checkpoints and trims itself; default true. With false, `checkpoint` and `forget`
+   * are up to you. Entries of `log.append` are trimmed with the rest, and a log without objects is left alone.
+   * `trigger`, above 0 and below 1, sets the default of `historyBytes` as a share of `logBytes` (or of
+   * 256 MiB), between 1/4 and 7/16.
    */
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;
   /**
@@ -107,6 +110,8 @@ export interface LogOptions extends LogSizes {
 }
 
 const MIB = 1024 * 1024;
+/** The default of `compaction.trigger`. */
+const COMPACT_AT = 0.5;
 const MS_MAX = 3_600_000;
 const ATTACH_MAX = 1024;
 const ATTACH_USUAL = 256;
@@ -116,7 +121,7 @@ const HOUSEKEEPER_THREADS = 1;
 const OUTSIDE_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +
-  'holeFillMs sessionTimeoutMs backpointers compaction directory durability etcd signal'
+  'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory durability etcd signal'
 ).split(' ');
 
 /** Throws ERR_INVALID_ARGUMENT with the option's name, its value and the valid range. */
@@ -139,25 +144,27 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
   const isOutside = directory !== undefined || etcd !== undefined;
   const threads = options.actorThreads ?? actorThreadsFor(cores);
   const sessionMs = options.sessionTimeoutMs ?? DEFAULT_TIMES.sessionTimeoutMs;
-  const unitBytes = options.logBytes ?? 256 * MIB;
+  const compactAt = checkCompaction(options.compaction);
   const checked: LogOptions = {
     replicas,
     storageUnits,
     spareUnits: checkInteger('spareUnits', options.spareUnits ?? storageUnits, 0, 64),
     backpointers,
     link: checkLink(options.link),
-    compactAt: checkCompaction(options.compaction),
+    compactAt,
     sequencer,
     directory,
     durability: durabilityOf(options.durability, directory),
     isKept: directory !== undefined,
+    hasWindow: directory !== undefined,
     etcd,
     isClustered: etcd !== undefined,
     actorThreads:
       HOUSEKEEPER_THREADS +
       (isOutside ? OUTSIDE_THREADS : 0) +
       checkInteger('actorThreads', threads, 1, ACTOR_THREADS_MAX),
-    logBytes: checkInteger('logBytes', unitBytes, UNIT_BYTES_MIN, UNIT_BYTES_MAX),
+    logBytes: checkBytes('logBytes', options.logBytes ?? Infinity, UNIT_BYTES_MIN, UNIT_BYTES_MAX),
+    historyBytes: checkHistory(options.historyBytes, compactAt),
     entryBytesMax: checkInteger('entryBytesMax', options.entryBytesMax ?? 64 * 1024, 1, 64 * MIB),
     attachMax: checkInteger('attachMax', options.attachMax ?? usualThreads(cores), 1, ATTACH_MAX),
     holeFillMs: checkInteger('holeFillMs', options.holeFillMs ?? 100, 1, MS_MAX),
@@ -204,6 +211,16 @@ export function checkLink(link: unknown): LinkKind {
   throw invalid('link', link, "'mailbox' or 'direct'");
 }
 
+function checkBytes(name: string, bytes: number, min: number, max: number): number {
+  return bytes === Infinity ? bytes : checkInteger(name, bytes, min, max);
+}
+
+function checkHistory(bytes: number | undefined, compactAt: number): number | undefined {
+  if (bytes === undefined) return undefined;
+  if (compactAt > 0) return checkBytes('historyBytes', bytes, 0, Number.MAX_SAFE_INTEGER);
+  throw invalid('historyBytes', bytes, 'absent with `compaction: false`, which keeps all history');
+}
+
 function checkCompaction(compaction: unknown = true): number {
   if (typeof compaction === 'boolean') return compaction ? COMPACT_AT : 0;
   if (typeof compaction !== 'object' || compaction === null) {
@@ -218,7 +235,7 @@ function checkCompaction(compaction: unknown = true): number {
 /** The largest entry and some room beside it must fit a unit. */
 function checkFit(sizes: LogOptions): void {
   try {
-    unitSizes(sizes.logBytes, footprintMax(sizes), sizes.backpointers);
+    unitSizes(nominalBytes(sizes), footprintMax(sizes), sizes.backpointers);
   } catch (cause) {
     const text =
       'logBytes must hold at least two of the largest entries: ' +

@@ -25,17 +25,19 @@ export class ChunkWarmer {
 
   *round(): Procedure<void> {
     const { map, memory } = this.#client;
+    // A window reuses the same few chunks.
+    if (memory.sizes.hasWindow) return;
     for (const unit of map.units()) {
       const { chunks } = memory.unit(unit);
       let used = this.#used.get(unit) ?? 0;
-      while (used < chunks.count && !chunks.isFree(used)) used++;
+      while (used < chunks.allocated() && !chunks.isFree(used)) used++;
       this.#used.set(unit, used);
       const ahead = Math.min(used, AHEAD_BYTES_MAX / chunks.chunkBytes);
-      const end = Math.min(chunks.count, used + ahead);
+      const end = Math.min(chunks.allocated(), used + ahead);
       for (let chunk = Math.max(used, this.#touched.get(unit) ?? 0); chunk < end; chunk++) {
         this.#touched.set(unit, chunk + 1);
         for (let start = 0; start < chunks.chunkBytes; start += AT_ONCE_BYTES) {
-          chunks.touch(chunk, start, start + AT_ONCE_BYTES);
+          memory.unit(unit).touch(chunk, start, start + AT_ONCE_BYTES);
           yield* pause(0);
         }
       }

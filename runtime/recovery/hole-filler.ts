@@ -2,7 +2,7 @@
 import { unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
 import { TangoError } from '../../actors/tango-error.ts';
-import { fillPosition, trimPrefix } from '../log/chain.ts';
+import { dropFromUnits, fillPosition } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -12,7 +12,7 @@ export class HoleFiller {
   readonly #client: LogAccess;
   /** The tail one round ago: every writer below it has had its chance. */
   #tailBefore: Position = 0;
-  /** The trim mark that every unit has been told of, and the epoch in which they were told. */
+  /** The memory mark that every unit has been told of, and the epoch in which they were told. */
   #trimmed: Position = 0;
   #trimmedEpoch = 0;
 
@@ -38,12 +38,12 @@ export class HoleFiller {
     }
   }
 
-  /** A thread that trimmed a prefix may have died before every unit was told. */
+  /** A thread that trimmed or evicted a prefix may have died before every unit was told. */
   *#finishTrim(): Procedure<void> {
-    const mark = this.#client.memory.sequencer.trimMark();
+    const mark = this.#client.memory.sequencer.memoryMark();
     const { epoch } = this.#client.map;
     if (mark === this.#trimmed && epoch === this.#trimmedEpoch) return;
-    yield* trimPrefix(this.#client, mark);
+    yield* dropFromUnits(this.#client, mark);
     this.#trimmed = mark;
     this.#trimmedEpoch = epoch;
   }

@@ -221,9 +221,9 @@ function withSequencerOf(projection: Projection, change: Change): Projection {
   return withSequencer(projection, isNone ? NO_SEQUENCER : sequencerActor(projection.epoch));
 }
 
-/** Keeps projections short: units that hold nothing above the trim mark become free. */
+/** Keeps projections short: units that hold no position that is still in memory become free. */
 function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projection {
-  return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.trimMark()) };
+  return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.memoryMark()) };
 }
 
 /** BEFORE the projection that sends all threads there. */

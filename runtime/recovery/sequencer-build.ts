@@ -139,6 +139,7 @@ class Scan {
   look(position: Position): void {
     for (;;) {
       const { map, memory } = this.#client;
+      if (this.#client.isEvicted(position)) return this.#lookInFile(position);
       const chain = map.chainOf(position);
       if (chain.length === 0) return;
       const unit = chain[chain.length - 1];
@@ -148,12 +149,23 @@ class Scan {
       const streams = found ? reader.streams() : [];
       const payload = found && reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
       const whole = found && reader.confirm(address);
+      // AFTER the look: the position may have been evicted meanwhile.
+      if (!whole && this.#client.isEvicted(position)) continue;
       if (this.#client.isCurrent) {
         if (whole) this.#take(position, streams, payload);
         return;
       }
       this.#client.refreshProjection();
     }
+  }
+
+  #lookInFile(position: Position): void {
+    const { file } = this.#client.memory;
+    // Backpointers may lead to an entry that was trimmed, so trims need not be looked up.
+    if (file?.at(position, true) !== 'entry') return;
+    const { reader } = file;
+    const payload = reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
+    this.#take(position, reader.streams(), payload);
   }
 
   state(): StreamState {

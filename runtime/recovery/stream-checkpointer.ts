@@ -7,18 +7,22 @@ import { type Procedure, pause } from '../log/procedure.ts';
 /** Positions between two checkpoints, and per stream known: their cost stays a few percent. */
 const EVERY_POSITIONS = 4096;
 const POSITIONS_PER_STREAM = 4;
+/** The same in bytes, for a log on disk: there a scan reads whole entries. */
+const [EVERY_BYTES, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
 /** Records taken under the sequencer's lock at once: some microseconds. */
 const RECORDS_PER_LOCK = 64;
 const LOCKED_PAUSE_MS = 0.05;
 
-/** Appends a checkpoint if enough was appended since the last one; `least`: for tests. */
+/** Appends a checkpoint if enough was appended since the last one; `least`: in positions. */
 export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): Procedure<void> {
-  const { sequencer, sizes } = client.memory;
+  const { sequencer, sizes, usage } = client.memory;
   // Its entries would take the positions of others.
   if (sizes.isClustered === true) return;
   const every = Math.max(least, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
-  if (base - sequencer.checkpointPosition() < every) return;
+  const last = sequencer.checkpointPosition();
+  const everyBytes = Math.max(EVERY_BYTES, BYTES_PER_STREAM * sequencer.streamsKnown);
+  if (base - last < every && !(sizes.isKept && usage.bytesSince(last) >= everyBytes)) return;
   const records = yield* takeRecords(client);
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);

@@ -6,6 +6,7 @@
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
+import { dataBytesOf } from '../objects/base/state-growth.ts';
 import { newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
 import { running } from '../objects/playback/running.ts';
 import type { ObjectId } from '../objects/records/record.ts';
@@ -20,7 +21,7 @@ const [TIME_SHARE, BURST_MS] = [1 / 20, 2000];
 const [BLOCK_MS_MAX, WAIT_MS_MAX] = [100, 500];
 
 export interface Sizes {
-  /** What a checkpoint of all states would take. */
+  /** What counts against the limit. */
   readonly used: number;
   readonly bytes: ReadonlyMap<ObjectId, number>;
 }
@@ -107,13 +108,13 @@ export class StateSizes {
   }
 
   *#measure(): Procedure<void> {
-    const { client, checkpointer, room } = this.#views;
+    const { client, checkpointer } = this.#views;
     const [tail, startMs] = [client.tail(), this.#now()];
     try {
       this.#sizes ??= yield* this.#upperBound();
-      const bytes = yield* checkpointer.measureStates(() => this.#hasEnded);
-      if (bytes === undefined) return;
-      this.#sizes = { used: room.ofCheckpoint([...bytes.values()]), bytes };
+      const measured = yield* checkpointer.measure(() => this.#hasEnded);
+      if (measured === undefined) return;
+      this.#sizes = { used: measured.dataBytes, bytes: measured.states };
       this.#measuredAt = tail;
     } finally {
       this.#isMeasuring = false;
@@ -124,11 +125,10 @@ export class StateSizes {
 
   /** Until the first measurement ends: the last checkpoint, plus everything that was appended after it. */
   *#upperBound(): Procedure<Sizes> {
-    const { client, playback, room } = this.#views;
+    const { client, playback } = this.#views;
     const newest = yield* newestCheckpoint(client, playback.loader);
     const sections = yield* lastSections(this.#views);
     const bytes = new Map(Array.from(sections, ([object, { bytes }]) => [object, bytes]));
-    const appended = room.free(client.tail()) - room.free(newest?.position);
-    return { used: room.ofCheckpoint([...bytes.values()]) + appended, bytes };
+    return { used: dataBytesOf(bytes.values()) + client.space.used(newest?.position), bytes };
   }
 }

@@ -9,7 +9,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Recovered } from '../journal/kept-store.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { statesMax } from '../objects/checkpoints/states-warning.ts';
+import { dataBytesMax } from '../objects/checkpoints/data-limit.ts';
 import type { StateSizes } from './state-sizes.ts';
 
 /** Counters of the log; those of the thread start at its attachment. */
@@ -98,7 +98,7 @@ export function withMemory(
 ): TangoStats {
   const { latest } = sizes;
   const { appends } = client.counters;
-  const limit = statesMax(client.memory);
+  const limit = dataBytesMax(client);
   let used: number | undefined;
   const read = (): number => {
     if (used !== undefined) return used;
@@ -134,13 +134,13 @@ export function diskStats(memory: LogMemory, recovered: Recovered | undefined): 
 
 export function unitStats(memory: LogMemory, unit: number): UnitStats {
   const { slots, chunks } = memory.unit(unit);
-  const { reserve } = chunks;
+  const count = Math.min(chunks.count, Math.ceil(memory.usage.limit() / chunks.chunkBytes));
   return {
     unit,
     writtenLimit: slots.writtenLimit(),
     watermark: slots.watermark(),
-    chunks: chunks.count - reserve,
-    freeChunks: Math.max(0, chunks.freeCount() - reserve),
+    chunks: count,
+    freeChunks: Math.max(0, count - (chunks.count - chunks.freeCount())),
   };
 }
 

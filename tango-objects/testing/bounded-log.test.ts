@@ -10,9 +10,9 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
+import { LogSpace } from '../../runtime/log/log-space.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { Checkpointer } from '../../runtime/objects/checkpoints/checkpointer.ts';
-import { Room } from '../../runtime/objects/checkpoints/room.ts';
 import { Follower } from '../../runtime/objects/playback/follower.ts';
 import { IS_LONG, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { until } from '../../shared-memory/testing/within.ts';
@@ -359,16 +359,16 @@ inLongRun(bounded)(
     const one = await logs.open({ logBytes: 4 * MIB, link: 'direct' });
     const other = await logs.attach(one);
     const maps = [await one.map<number, number>('a'), await other.map<number, number>('b')];
-    const { free } = Room.prototype;
+    const { free } = LogSpace.prototype;
     let looks = 0;
-    Room.prototype.free = function (...args) {
+    LogSpace.prototype.free = function (...args) {
       looks++;
       return free.apply(this, args);
     };
     try {
       for (let i = 0; i < 60_000; i++) await maps[i % 2].set(i % 10, i);
     } finally {
-      Room.prototype.free = free;
+      LogSpace.prototype.free = free;
     }
     assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
     assert.ok(looks < 15_000, `looks at the room: ${looks}`);
@@ -401,11 +401,11 @@ inLongRun(bounded)(
     const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
     const other = await logs.attach(one);
     const [map, counter] = [await one.map<number, string>('m'), await other.counter('c')];
-    const { compact } = Checkpointer.prototype;
+    const { tryWrite } = Checkpointer.prototype;
     let tries = 0;
-    Checkpointer.prototype.compact = function (...args) {
+    Checkpointer.prototype.tryWrite = function (...args) {
       tries++;
-      return compact.apply(this, args);
+      return tryWrite.apply(this, args);
     };
     const freePart = (): number => {
       const { chunks, freeChunks } = one.stats().log.units[0];
@@ -418,7 +418,7 @@ inLongRun(bounded)(
         for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
       });
     } finally {
-      Checkpointer.prototype.compact = compact;
+      Checkpointer.prototype.tryWrite = tryWrite;
     }
     assert.ok(tries > 0 && tries < 100, `tries: ${tries}`);
   },

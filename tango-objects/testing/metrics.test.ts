@@ -182,7 +182,7 @@ metrics('a measurement gives way to a checkpoint of its thread', async () => {
     for (let key = 0; key < 50_000; key++) map.setSync(key, key);
   });
   const { checkpointer, run } = viewsOf(tango);
-  const measured = run(checkpointer.measureStates(() => false));
+  const measured = run(checkpointer.measure(() => false));
   await tango.checkpoint();
   assert.is(await measured, undefined);
 });

@@ -36,7 +36,7 @@ export class SurveyedPages implements ObjectPages {
 
   panels(showsData: boolean): ObjectPanels {
     if (typeof this.#latest === 'string') return emptyPanels(this.#latest);
-    return objectPanels(this.#latest, this.#world.client.memory, showsData);
+    return objectPanels(this.#latest, this.#world.client, showsData);
   }
 
   entries(query: URLSearchParams): Promise<Html> {

@@ -3,7 +3,8 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import { ago, short, shortBytes, whole } from '../../runtime/dashboard/shown-figures.ts';
-import { statesMax } from '../../runtime/objects/checkpoints/states-warning.ts';
+import type { LogClient } from '../../runtime/log/log-client.ts';
+import { dataBytesMax } from '../../runtime/objects/checkpoints/data-limit.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { JobInfo } from '../jobs/tango-jobs.ts';
@@ -15,10 +16,10 @@ const HOLDERS_MAX = 8;
 /** A job that has been due for longer stands out. */
 const LATE_MS = 1000;
 
-export function objectPanels(survey: Survey, memory: LogMemory, showsData: boolean): ObjectPanels {
+export function objectPanels(survey: Survey, client: LogClient, showsData: boolean): ObjectPanels {
   return {
-    objects: objectsPanel(survey, memory, showsData).text,
-    locks: locksPanel(survey, memory).text,
+    objects: objectsPanel(survey, client, showsData).text,
+    locks: locksPanel(survey, client.memory).text,
     jobs: jobsPanel(survey, showsData).text,
   };
 }
@@ -29,7 +30,7 @@ export function emptyPanels(why: string): ObjectPanels {
   return { objects: text, locks: text, jobs: text };
 }
 
-function objectsPanel({ objects, used }: Survey, memory: LogMemory, showsData: boolean): Html {
+function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: boolean): Html {
   if (objects.rows.length === 0) return note('There are no objects yet.');
   const rows = objects.rows.map(({ name, type, elements, bytes, changes }) => {
     const title =
@@ -40,7 +41,7 @@ function objectsPanel({ objects, used }: Survey, memory: LogMemory, showsData: b
 <td>${elements === undefined ? '–' : whole(elements)}</td>
 <td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : short(changes)}</td></tr>`;
   });
-  const room = `${shortBytes(used)} of ${shortBytes(statesMax(memory))}`;
+  const room = `${shortBytes(used)} of ${shortBytes(dataBytesMax(client))}`;
   const notes = [
     `All objects take ${room}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',

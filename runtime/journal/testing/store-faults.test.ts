@@ -114,7 +114,14 @@ faults('a trim is copied to a larger store, however little room its segment has'
   );
   copy.entry(0, entry, 0, entry.length);
   copy.trimmed(0);
-  copy.end({ end: { ...EMPTY, mark: 1 }, threads: 0, window: 0, cutBytes: 0 });
+  copy.end({
+    end: { ...EMPTY, mark: 1 },
+    threads: 0,
+    window: 0,
+    cutBytes: 0,
+    recordBytes: [],
+    mayHaveTrims: true,
+  });
   const { file } = openStore(disk) as StoreFile;
   const found = new Collected();
   new JournalReader(file, STORE_NAME, SHAPE).read(found);

@@ -34,21 +34,27 @@ export interface Section {
 }
 
 export interface CheckpointIndex extends KnownVerdicts {
+  /** The bytes of the values that were appended again for it; undefined: values were left where they are. */
+  readonly relocated?: number;
   /** One for each object that was changed below `covered`. */
   readonly sections: readonly Section[];
 }
 
-export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'sections'];
+export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'relocated', 'sections'];
 export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
 const WHAT = 'the index of a checkpoint';
-/** How many properties come before the sections: those of KnownVerdicts. */
+/** How many properties come first: those of KnownVerdicts. */
 const VERDICTS = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
 /** The index as an encoded value, in pieces: each section is a step, and there may be one for each object. */
 export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
-  const { covered, limit, limitBefore, aborted, sections } = index;
-  const before = encodeValue({ covered, limit, limitBefore, aborted, sections: [] }, WHAT);
+  const { covered, limit, limitBefore, aborted, relocated, sections } = index;
+  const values = relocated !== undefined && { relocated };
+  const before = encodeValue(
+    { covered, limit, limitBefore, aborted, ...values, sections: [] },
+    WHAT,
+  );
   yield before.subarray(0, -1);
   // As the head of an array whose elements have a byte each.
   const list = encodeValue(new Array(sections.length).fill(0), WHAT);

@@ -47,6 +47,13 @@ export function canEstimateGrowth(object: object): boolean {
   return Object.hasOwn(owner, GROWTH_OF);
 }
 
+/** What counts against the limit, for states of these sizes and `logValueBytes` of values in the log. */
+export function dataBytesOf(states: Iterable<number>, logValueBytes = 0): number {
+  let sum = Math.ceil(LOG_VALUE_WEIGHT * logValueBytes);
+  for (const bytes of states) sum += bytes + OBJECT_BYTES;
+  return sum;
+}
+
 /** The size of a value that is encoded by itself. */
 export function encodedSize(value: unknown, role: Role = Role.VALUE): number {
   const { start, end } = encoded(value, 'a value', role, 0);

@@ -51,7 +51,7 @@ export class ChangeQueue extends Line<Parcel> {
 
   pack(change: Change): void {
     const { last } = this;
-    if (last === undefined || !this.#tryPack(last, change)) this.add(this.alone(change));
+    if (last === undefined || !this.#tryPack(last, change)) this.add(this.#alone(change));
   }
 
   /** Puts changes in front of all others. */
@@ -61,7 +61,14 @@ export class ChangeQueue extends Line<Parcel> {
     for (const parcel of front.takeAll().reverse()) this.addFirst(parcel);
   }
 
-  alone(change: Change): Parcel {
+  /** One parcel of changes that came from the same one; undefined if there are none. */
+  packed(changes: readonly Change[]): Parcel | undefined {
+    const queue = new ChangeQueue(this.#entryBytesMax);
+    for (const change of changes) queue.pack(change);
+    return queue.first;
+  }
+
+  #alone(change: Change): Parcel {
     const { record, asksOutcome, term } = change;
     const isLarge = change.bytes + BATCH_HEADER_BYTES > this.#entryBytesMax;
     const bytes = change.bytes + (isLarge ? 0 : BATCH_HEADER_BYTES);

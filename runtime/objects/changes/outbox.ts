@@ -4,21 +4,19 @@
  * made meanwhile is sent together afterwards.
  *
  *   waiting ──▶ the straight way, if it is free
- *          └──▶ make way ──▶ room? ──▶ parts of what is too long ──▶ append ──▶ outcomes
+ *          └──▶ make way ──▶ limit? ──▶ parts of what is too long ──▶ append ──▶ outcomes
  */
 
 import { TangoError } from '../../../actors/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { COMMITTED, type RecordOutcome } from '../base/playback-listener.ts';
-import { type Compaction, FULL_MS_MAX } from '../checkpoints/compaction.ts';
-import type { Admission } from '../checkpoints/demand.ts';
+import type { DataLimit } from '../checkpoints/data-limit.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
-import type { Room } from '../checkpoints/room.ts';
 import { type CallSteps, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
-import { type Position, Settled } from '../records/log.ts';
+import { isRefusedByDisk, type Position, Settled } from '../records/log.ts';
 import {
   type Large,
   type ObjectRecord,
@@ -34,18 +32,9 @@ import type { Straight } from './straight.ts';
 
 export interface OutboxWorld
   extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'precedence'> {
-  readonly compaction: Pick<Compaction, 'isTight' | 'admit' | 'release' | 'makeRoom'>;
+  readonly limit: Pick<DataLimit, 'isNear' | 'refusalsOf'>;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
-  readonly room: Room;
   readonly straight: Pick<Straight, 'isFree' | 'isQuiet' | 'append'>;
-  /** By how many bytes the changes make the states larger; below 0: smaller. */
-  readonly growthOf: (records: readonly ObjectRecord[]) => number;
-}
-
-/** Changes that there is room for. `admission`: undefined where nothing had to be asked. */
-interface Admitted {
-  readonly taken: Parcel;
-  readonly admission: Admission | undefined;
 }
 
 /** An entry that is in the log. */
@@ -70,9 +59,9 @@ export class Outbox {
 
   constructor(world: OutboxWorld) {
     this.#world = world;
-    this.bytesMax = world.room.changeBytesMax;
     this.#waiting = new ChangeQueue(world.client.memory.sizes.entryBytesMax);
     this.#appender = new RecordAppender(world.client);
+    this.bytesMax = this.#appender.changeBytesMax;
     this.session = world.session;
   }
 
@@ -226,11 +215,11 @@ export class Outbox {
 
   /** Sends what fits in one entry, whatever that takes. Ends when it is in the log, or never will be. */
   *#sendLater(): CallSteps<void> {
-    const { client, compaction, holds, playback, precedence } = this.#world;
+    const { client, holds, playback, precedence } = this.#world;
     yield* this.#makeWay();
-    const admitted = yield* this.#takeAdmitted();
-    if (admitted === undefined) return;
-    const { changes, streams, asksOutcome } = admitted.taken;
+    const parcel = yield* this.#takeAllowed();
+    if (parcel === undefined) return;
+    const { changes, streams, asksOutcome } = parcel;
     precedence.streams = streams;
     const held = asksOutcome ? playback.position : client.tail();
     holds.hold(held);
@@ -239,14 +228,12 @@ export class Outbox {
     if (asksOutcome) this.#outcomes.set(number, undefined);
     let sent: Sent;
     try {
-      sent = yield* this.#append(admitted, number);
+      sent = yield* this.#append(parcel, number);
     } catch (error) {
       this.#outcomes.delete(number);
       holds.release(held);
       fail(changes, error);
       return;
-    } finally {
-      if (admitted.admission !== undefined) compaction.release();
     }
     const { position } = sent;
     const played = playback.tryPlayOwn(sent, position);
@@ -271,44 +258,21 @@ export class Outbox {
     } catch {}
   }
 
-  /** The next changes, once there is room for them; undefined: they were refused, or wait again. */
-  *#takeAdmitted(): CallSteps<Admitted | undefined> {
-    const { compaction } = this.#world;
-    let taken = this.#waiting.take()!;
-    let admission: Admission | undefined;
-    if (taken.isLarge || compaction.isTight) {
-      const { changes } = taken;
+  /** The next changes that the limit allows; undefined: all were refused, or wait again. */
+  *#takeAllowed(): CallSteps<Parcel | undefined> {
+    const { client, limit } = this.#world;
+    let parcel: Parcel | undefined = this.#waiting.take()!;
+    if (limit.isNear(parcel.bytes)) {
+      const { changes } = parcel;
       try {
-        admission = yield* this.#admit(taken);
-      } catch (error) {
-        // There may still be room for the first of several changes. If there is none, all are refused.
-        try {
-          if (changes.length === 1) throw error;
-          taken = this.#waiting.alone(changes[0]);
-          admission = yield* this.#admit(taken);
-          this.#waiting.putBack(changes.slice(1));
-        } catch {
-          fail(changes, error);
-          return undefined;
-        }
+        const refusals = yield* ran(client, limit.refusalsOf(changes));
+        for (const [change, error] of refusals) fail([change], error);
+        parcel = this.#waiting.packed(changes.filter((change) => !refusals.has(change)));
+      } catch {
+        // The append itself reports a log that is closed or broken.
       }
     }
-    if (!this.#hasRefused(taken.changes)) return { taken, admission };
-    if (admission !== undefined) compaction.release();
-    return undefined;
-  }
-
-  /** Throws ERR_LOG_FULL without room; the log itself reports any other problem. */
-  *#admit({ changes, bytes, isLarge, streams }: Parcel): CallSteps<Admission> {
-    const { client, room, compaction, growthOf } = this.#world;
-    const needed = room[isLarge ? 'ofLarge' : 'ofEntry'](bytes, streams.length);
-    const growth = (): number => growthOf(changes.map(({ record }) => record));
-    try {
-      return yield* ran(client, compaction.admit({ bytes: needed, isLarge, growth }));
-    } catch (error) {
-      if (isFull(error)) throw error;
-      return 'usual';
-    }
+    return parcel && !this.#hasRefused(parcel.changes) ? parcel : undefined;
   }
 
   /**
@@ -325,62 +289,31 @@ export class Outbox {
   }
 
   /** Appends the changes in one entry. Throws if they are not in the log, or may not be. */
-  *#append({ taken, admission }: Admitted, number: number): CallSteps<Sent> {
+  *#append({ changes, streams, isLarge, bytes }: Parcel, number: number): CallSteps<Sent> {
     const { client } = this.#world;
     const { incarnation: writer } = client;
-    const { changes, streams, isLarge, bytes } = taken;
-    const parts: Position[] = [];
-    const inParts = (urgent: boolean) => this.#inParts(changes[0].record, urgent, parts);
     const records = isLarge
-      ? [yield* this.#whileFull(admission, inParts)]
+      ? [yield* this.#inParts(changes[0].record)]
       : changes.map(({ record }) => record);
-    const append = function* (urgent: boolean): CallSteps<Position> {
-      const payload = encodeBatch(writer, number, records, isLarge ? 0 : bytes);
-      const appended = new Settled<Position>();
-      client.append(payload, streams, urgent, appended, EntryKind.OBJECTS);
-      if (!appended.isSettled()) yield appended;
-      return appended.take();
-    };
+    const appended = new Settled<Position>();
     let position: Position;
     try {
-      position = yield* this.#whileFull(admission, append);
+      const payload = encodeBatch(writer, number, records, isLarge ? 0 : bytes);
+      client.append(payload, streams, false, appended, EntryKind.OBJECTS);
+      if (!appended.isSettled()) yield appended;
+      position = appended.take();
     } catch (error) {
       position = yield* this.#found(number, error);
     }
     return { writer, number, records, bytes, position };
   }
 
-  /** Gives a full log time to make room: what looks like room may not be enough. */
-  *#whileFull<T>(
-    admission: Admission | undefined,
-    attempt: (urgent: boolean) => CallSteps<T>,
-  ): CallSteps<T> {
-    const { client, compaction } = this.#world;
-    let urgent = admission === 'urgent';
-    for (let sinceMs: number | undefined; ; ) {
-      try {
-        return yield* attempt(urgent);
-      } catch (error) {
-        const now = client.context.now();
-        sinceMs ??= now;
-        if (!isFull(error) || now - sinceMs > FULL_MS_MAX) throw error;
-        // There may be room, but in chunks that other threads have leased.
-        urgent = client.memory.sequencer.refused() === 0;
-        try {
-          yield* ran(client, compaction.makeRoom());
-        } catch {
-          throw error;
-        }
-      }
-    }
-  }
-
   /** If a part is missing, the whole change has no effect. */
-  *#inParts(record: ObjectRecord, urgent: boolean, parts: Position[]): CallSteps<Large> {
+  *#inParts(record: ObjectRecord): CallSteps<Large> {
     try {
-      return yield* ran(this.#world.client, this.#appender.inParts(record, urgent, parts));
+      return yield* ran(this.#world.client, this.#appender.inParts(record, false));
     } catch (error) {
-      throw isFull(error) || isExit(error) ? error : lost(error);
+      throw isFull(error) || isExit(error) || isRefusedByDisk(error) ? error : lost(error);
     }
   }
 

@@ -12,6 +12,7 @@ import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
+import type { DataLimit } from '../checkpoints/data-limit.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId, ObjectRecord } from '../records/record.ts';
@@ -24,7 +25,8 @@ const CLOSED = Number.NaN;
 export interface StraightWorld extends ThreadContext {
   readonly session: { readonly term: number; isOver(term: number): boolean };
   readonly directory: { readonly drops: number };
-  readonly compaction: Compaction;
+  readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;
+  readonly limit: Pick<DataLimit, 'isNear'>;
   compactSoon(): void;
 }
 
@@ -97,7 +99,7 @@ export class Straight {
     const isPossible = bytes <= this.#bytesMax && isThere;
     // Declined also if there was a notice since isFree(): the session may have ended, for example.
     const position = isPossible
-      ? client.lanes.append(payload, streams, false, EntryKind.OBJECTS, this.#seen, only)
+      ? client.lanes.append(payload, streams, EntryKind.OBJECTS, this.#seen, only)
       : DECLINED;
     if (position === DECLINED) {
       if (!isHeld) holds.release(from);
@@ -110,7 +112,7 @@ export class Straight {
   }
 
   #look(): boolean {
-    const { client, link, gate, directory, session, precedence, compaction } = this.#world;
+    const { client, link, gate, directory, session, precedence, compaction, limit } = this.#world;
     // BEFORE everything else: what comes later raises another notice.
     const seen = client.memory.threads.notices();
     this.lookAgain();
@@ -123,10 +125,10 @@ export class Straight {
       client.memory.views.drops() <= directory.drops &&
       !session.isOver(session.term) &&
       !precedence.isOthers &&
-      !compaction.isTight &&
-      !compaction.isBusy;
+      !compaction.isBusy &&
+      !limit.isNear(this.#bytesMax);
     if (!isFree) return false;
-    const { bytes, appends } = compaction.asksAgainAt;
+    const { bytes, appends } = compaction.checksAgainAt;
     this.#bytesEnd = bytes;
     this.#appendsEnd = appends;
     this.#seen = seen;

@@ -1,11 +1,10 @@
 /**
- * Checkpoints that are written although the log has room. A thread that is far behind, such as one that
+ * Checkpoints on request, between those that compaction writes. A thread that is far behind, such as one that
  * joins, asks for one. A thread that has played the log writes it, and all that are behind begin there.
  *
  *   far behind ──▶ ask ──▶ notice ──▶ another thread's next change: a checkpoint ──▶ play the rest
  *
- * That is advice: without an answer the thread plays everything itself. The next start from disk, and another
- * process of a cluster, cannot ask. For those, a thread that rests after many changes writes one unasked.
+ * That is advice: without an answer the thread plays everything itself.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { Right } from '../../../shared-memory/view-table.ts';
@@ -21,12 +20,6 @@ const PLAYED_PER_MS = 500;
 /** How long a busy thread needs to answer, and one that rests: that one looks every 100 ms. */
 const [BUSY_MS, RESTING_MS] = [3, 120];
 const LOOK_MS = 0.5;
-/** A thread that appends less between two looks rests. */
-const APPENDS_AT_REST = 64;
-/** On disk even a busy thread writes one after so many, or each start would play them again. */
-const APPENDS_ON_DISK_MAX = 2 ** 16;
-/** Unasked, the states must take at most this part of what was written since the last checkpoint. */
-const PART_UNASKED = 1 / 8;
 
 export class CheckpointRequests {
   readonly #client: LogClient;
@@ -36,10 +29,6 @@ export class CheckpointRequests {
   #settled: Position = 0;
   /** Calls of this thread that wait for a checkpoint. */
   #waiting = 0;
-  #isResting = false;
-  /** What this thread had appended at the last checkpoint, and when it was last asked whether it rests. */
-  #then = { appends: 0, bytes: 0 };
-  #appendsSeen = 0;
 
   /** `isPossible`: the log writes checkpoints by itself. */
   constructor(client: LogClient, loader: EntryLoader, isPossible: boolean) {
@@ -48,39 +37,21 @@ export class CheckpointRequests {
     this.#isPossible = isPossible;
   }
 
-  /** Whether another thread waits for a checkpoint, or one is due unasked. */
+  /** Whether another thread waits for a checkpoint. */
   get isDue(): boolean {
-    const { counters, memory } = this.#client;
-    const isAsked = memory.views.asked() > this.#settled && this.#waiting === 0;
-    const isLong = counters.appends - this.#then.appends >= APPENDS_ON_DISK_MAX;
-    return (
-      isAsked || this.#isResting || (isLong && memory.sizes.isKept === true && this.#isWorth())
-    );
+    return this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
   }
 
-  /** Up to where a checkpoint is due; undefined: up to where this thread has played. Due once. */
+  /** Up to where another thread wants a checkpoint; undefined: none does. Returns each request once. */
   take(): Position | undefined {
-    const asked = this.#client.memory.views.asked();
-    const isAsked = asked > this.#settled;
-    this.checkpointed(asked);
-    return isAsked ? asked : undefined;
+    if (!this.isDue) return undefined;
+    this.checkpointed(this.#client.memory.views.asked());
+    return this.#settled;
   }
 
   /** A checkpoint was played, or this thread begins one: requests up to `covered` are settled. */
   checkpointed(covered: Position): void {
     this.#settled = Math.max(this.#settled, covered);
-    const { appends, appendedBytes: bytes } = this.#client.counters;
-    this.#then = { appends, bytes };
-    this.#isResting = false;
-  }
-
-  /** Call now and then. */
-  lookForRest(): void {
-    if (!this.#client.memory.sizes.isKept && this.#client.gateway === undefined) return;
-    const { appends } = this.#client.counters;
-    const rests = appends - this.#appendsSeen < APPENDS_AT_REST;
-    this.#isResting = rests && appends - this.#then.appends >= ENTRIES_MIN && this.#isWorth();
-    this.#appendsSeen = appends;
   }
 
   /**
@@ -126,10 +97,5 @@ export class CheckpointRequests {
       if (isOther && threads.state(thread) === ThreadState.ALIVE) return true;
     }
     return false;
-  }
-
-  #isWorth(): boolean {
-    const { counters, memory } = this.#client;
-    return memory.views.states() <= (counters.appendedBytes - this.#then.bytes) * PART_UNASKED;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Whose turn it is to write a checkpoint, where several processes share the log. Two at once would each take
- * the room of the other, and a log in which neither fits can never be trimmed again. The thread whose mark
+ * Whose turn it is to write a checkpoint, where several processes share the log. Two at once would do the
+ * same work twice, and take twice the space. The thread whose mark
  * comes first in the log goes on. The others give way as long as it lives and says now and then that it still
  * writes. Within a process a right in shared memory does the same.
  */
@@ -15,14 +15,12 @@ import type { RecordAppender } from './record-appender.ts';
 const SAID_PER_SESSION = 10;
 /** How soon the end of a checkpoint is noticed. */
 const LOOK_MS = 40;
-/** From a checkpoint until other processes have seen what it trims. */
-const TRIM_MS = 1000;
 
 export class CheckpointTurns {
   readonly #client: LogClient;
   readonly #appender: RecordAppender;
-  /** What `writer` will cover. The turn ends at `endMs`, or when more than `trimMark` is trimmed. */
-  #turn: { writer: number; covered: Position; endMs: number; trimMark: Position } | undefined;
+  /** What `writer` will cover. The turn ends at `endMs`, or with its checkpoint. */
+  #turn: { writer: number; covered: Position; endMs: number } | undefined;
 
   constructor(client: LogClient, appender: RecordAppender) {
     this.#client = client;
@@ -37,7 +35,7 @@ export class CheckpointTurns {
   /** The mark of a checkpoint was played. */
   marked(writer: number, position: Position): void {
     if (this.#isOfOther(writer)) return;
-    this.#turn = { writer, covered: position + 1, endMs: 0, trimMark: Number.POSITIVE_INFINITY };
+    this.#turn = { writer, covered: position + 1, endMs: 0 };
     this.stillWriting(writer);
   }
 
@@ -47,11 +45,9 @@ export class CheckpointTurns {
     if (this.#turn?.writer === writer) this.#turn.endMs = context.now() + times.sessionTimeoutMs;
   }
 
-  /** A checkpoint was played, and its writer trims what it replaces. */
+  /** A checkpoint was played. */
   checkpointed(covered: Position): void {
-    if (this.#turn?.covered !== covered) return;
-    this.#turn.endMs = this.#client.context.now() + TRIM_MS;
-    this.#turn.trimMark = this.#client.memory.sequencer.trimMark();
+    if (this.#turn?.covered === covered) this.#turn = undefined;
   }
 
   /** Runs beside a checkpoint of this thread, and tells the other processes that it goes on. */
@@ -72,9 +68,8 @@ export class CheckpointTurns {
   #isOfOther(incarnation: number): boolean {
     const { context, memory } = this.#client;
     if (memory.processes === undefined || this.#turn === undefined) return false;
-    const { writer, endMs, trimMark } = this.#turn;
-    const isOver = context.now() >= endMs || memory.sequencer.trimMark() > trimMark;
-    if (isOver || isSameProcess(writer, incarnation)) return false;
+    const { writer, endMs } = this.#turn;
+    if (context.now() >= endMs || isSameProcess(writer, incarnation)) return false;
     return memory.processes.lifeOf(writer, 0) !== 'dead';
   }
 }

@@ -1,5 +1,6 @@
-/** How much larger changes would make the states of objects, found out on trial before they are appended. */
+/** How much a change would add to the data, estimated before it is appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
+import { ALWAYS_ALLOWED, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
   isDrop,
   type ObjectId,
@@ -9,34 +10,37 @@ import {
   type Update,
 } from '../records/record.ts';
 
-/** A drop frees more than it takes, though not at once. */
-const DROPPED_BYTES = 1024;
-
-/** In bytes; below 0: smaller. Changes that cannot be tried count with their own length. */
-export function growthOf(
-  records: readonly ObjectRecord[],
-  find: (object: ObjectId) => ObjectPlayer | undefined,
-): number {
-  const byObject = new Map<ObjectId, Update[]>();
-  for (const record of records) {
-    for (const update of record.kind === RecordKind.UPDATE ? [record] : record.updates) {
-      const others = byObject.get(update.object);
-      if (others === undefined) byObject.set(update.object, [update]);
-      else others.push(update);
-    }
-  }
-  let growth = 0;
-  for (const [object, updates] of byObject) {
-    const trialled = find(object);
-    const bytes = updates.reduce((sum, update) => sum + recordBytes(update), 0);
-    if (updates.some(isDrop)) growth -= DROPPED_BYTES + (trialled?.state().length ?? 0);
-    else growth += (trialled && tryOut(trialled, updates)) ?? bytes;
-  }
-  return growth;
+export interface Growth {
+  /** Negative if the change frees data, or must go through for another reason. */
+  readonly bytes: number;
+  /** Whether it also frees an unknown amount, which `bytes` leaves out. */
+  readonly hasBulkRemoval: boolean;
 }
 
-/** Makes the changes in the view, and takes them back. undefined: the object cannot take them. */
-function tryOut(player: ObjectPlayer, updates: readonly Update[]): number | undefined {
+/** Built-in objects estimate their own operations. For other classes, the change is applied and undone. */
+export function growthOf(
+  record: ObjectRecord,
+  find: (object: ObjectId) => ObjectPlayer | undefined,
+): Growth {
+  const unknown = new Map<ObjectPlayer, Update[]>();
+  let [bytes, hasBulkRemoval] = [0, false];
+  for (const update of record.kind === RecordKind.UPDATE ? [record] : record.updates) {
+    const player = find(update.object);
+    const growth = isDrop(update)
+      ? FREES_UNKNOWN
+      : player
+        ? player.growthOf?.(update)
+        : recordBytes(update);
+    if (growth === FREES_UNKNOWN) hasBulkRemoval = true;
+    else if (growth !== undefined) bytes += growth;
+    else if (player && !unknown.get(player)?.push(update)) unknown.set(player, [update]);
+  }
+  for (const [player, updates] of unknown) bytes += tryOut(player, updates);
+  return { bytes: hasBulkRemoval && bytes <= 0 ? bytes + ALWAYS_ALLOWED : bytes, hasBulkRemoval };
+}
+
+/** Changes that the object cannot apply count with their own length. */
+function tryOut(player: ObjectPlayer, updates: readonly Update[]): number {
   try {
     const before = player.state().length;
     const undo = player.begin();
@@ -47,6 +51,6 @@ function tryOut(player: ObjectPlayer, updates: readonly Update[]): number | unde
       undo();
     }
   } catch {
-    return undefined;
+    return updates.reduce((sum, update) => sum + recordBytes(update), 0);
   }
 }

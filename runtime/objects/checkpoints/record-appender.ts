@@ -22,12 +22,19 @@ import {
   recordBytes,
 } from '../records/record.ts';
 import { encodeBatch, encodeRecord } from '../records/record-writer.ts';
+import { CHANGE_BYTES_MAX } from '../values/value-limits.ts';
 
 const PART_BYTES_MIN = 16;
+/** About what a state takes in the index of a checkpoint, without the positions of its parts. */
+const SECTION_BYTES = 32;
 /** This many entries fill a chunk and leave little of it unused. */
-export const ENTRIES_PER_CHUNK = 8;
+const ENTRIES_PER_CHUNK = 8;
 /** The most that an entry without streams takes beside its payload. */
-export const ENTRY_BYTES = entryFootprint(0, 0, 0) + ENTRY_ALIGNMENT;
+const ENTRY_BYTES = entryFootprint(0, 0, 0) + ENTRY_ALIGNMENT;
+/** What a part takes in the record that names it. */
+const POSITION_BYTES = 8;
+/** An entry whose record names parts, without their positions. */
+const LARGE_BYTES = BATCH_HEADER_BYTES + 1 + 8 + 4 + 4;
 
 export class RecordAppender {
   readonly #client: LogClient;
@@ -46,6 +53,27 @@ export class RecordAppender {
     return Math.min(memory.sizes.entryBytesMax, whole);
   }
 
+  /** The size of the largest change: one entry has to name all of its parts. */
+  get changeBytesMax(): number {
+    const { entryBytesMax } = this.#client.memory.sizes;
+    const inParts = Math.floor((entryBytesMax - LARGE_BYTES) / POSITION_BYTES) * this.#partBytes;
+    return Math.max(entryBytesMax - BATCH_HEADER_BYTES, Math.min(CHANGE_BYTES_MAX, inParts));
+  }
+
+  /** About the space in the log that states of these sizes take. */
+  footprintOf(states: Iterable<number>): number {
+    const perPart = this.#client.space.footprint(PART_OVERHEAD_BYTES + POSITION_BYTES, 0);
+    const partBytes = Math.max(1, this.#partBytes);
+    let sum = 0;
+    for (const bytes of states)
+      sum += bytes + Math.ceil(bytes / partBytes) * perPart + SECTION_BYTES;
+    return sum;
+  }
+
+  get #partBytes(): number {
+    return Math.max(0, this.bytesMax - PART_OVERHEAD_BYTES);
+  }
+
   /** Appends one entry. Throws ERR_ENTRY_TOO_LARGE. */
   *append(records: readonly BatchRecord[], streams: readonly StreamId[]): Procedure<Position> {
     const appends = new EntryAppends(this.#client);
@@ -55,21 +83,14 @@ export class RecordAppender {
     return positions[0];
   }
 
-  /**
-   * Appends bytes, in pieces, that a record will name; returns where they are. The first is the lowest.
-   * `parts`: what an attempt that has failed has left.
-   */
-  *parts(
-    pieces: Iterable<Uint8Array>,
-    urgent = true,
-    parts: Position[] = [],
-  ): Procedure<Position[]> {
+  /** Appends bytes, in pieces, that a record will name; returns where they are. The first is the lowest. */
+  *parts(pieces: Iterable<Uint8Array>, urgent = true): Procedure<Position[]> {
+    const parts: Position[] = [];
     const appends = new EntryAppends(this.#client, urgent);
     const turns = new Turns(this.#client.context);
-    let index = 0;
     for (const part of this.#cut(pieces)) {
-      if (!(parts[index] >= 0)) yield* this.#add(appends, [part], [], parts, index);
-      if (index++ === 0) yield* appends.end();
+      yield* this.#add(appends, [part], [], parts);
+      if (parts.length === 1) yield* appends.end();
       if (turns.isOver()) yield* turns.next();
     }
     yield* appends.end();
@@ -107,9 +128,9 @@ export class RecordAppender {
   }
 
   /** As parts(), for a record; returns one that names them. By themselves they have no effect. */
-  *inParts(record: BatchRecord, urgent?: boolean, left?: Position[]): Procedure<Large> {
+  *inParts(record: BatchRecord, urgent?: boolean): Procedure<Large> {
     const bytes = encodeRecord(record);
-    const parts = yield* this.parts([bytes], urgent, left);
+    const parts = yield* this.parts([bytes], urgent);
     // What it depends on, or else its parts alone: then no thread asks whether it took effect.
     const snapshot = Math.min(dependsOn(record), parts[0]);
     return { kind: RecordKind.LARGE, snapshot, bytes: bytes.length, parts };
@@ -128,7 +149,6 @@ export class RecordAppender {
     records: readonly BatchRecord[],
     streams: readonly StreamId[],
     positions: Position[],
-    index = positions.length,
   ): Procedure<void> {
     const payload = encodeBatch(this.#client.incarnation, 0, records);
     const { entryBytesMax } = this.#client.memory.sizes;
@@ -136,7 +156,7 @@ export class RecordAppender {
       const text = `a checkpoint cannot be written in entries of at most ${entryBytesMax} bytes`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
-    positions[index] = -1;
+    const index = positions.push(-1) - 1;
     yield* appends.add(payload, streams, EntryKind.OBJECTS, (position) => {
       positions[index] = position;
     });

@@ -11,7 +11,6 @@
  */
 
 import type { Player } from '../base/player.ts';
-import { isLogFull } from '../records/change-errors.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { type LogClient, type Position, type Procedure, pause, Turns } from '../records/log.ts';
 import { type LogReference, ReferenceReader } from '../records/log-reference.ts';
@@ -25,7 +24,6 @@ import {
 } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { RecordAppender } from './record-appender.ts';
-import type { Room } from './room.ts';
 
 type Players = Iterable<readonly [ObjectId, Player]>;
 /** What each view refers to in one part of the log, or in several. */
@@ -38,62 +36,58 @@ const STEP_REFERENCES_MAX = 8192;
 const PARTS = 4096;
 /** Objects and references between two looks at the clock. */
 const LOOKED_AT_ONCE = 64;
-/** How much of the room beside a checkpoint one pass may use: other threads append meanwhile. */
-const PART_OF_ROOM = 0.75;
-/** Room is left for this many times the last checkpoint: states grow, and other threads use chunks. */
-const STATE_GROWTH = 1.25;
-const MARGIN_PARTS = 2;
 
 export class Relocation {
   readonly #client: LogClient;
-  readonly #room: Room;
   readonly #reader: ReferenceReader;
   readonly #appender: RecordAppender;
-  /** The bytes that a checkpoint takes, and those that may still be appended. */
-  #reserve = 0;
-  #budget = 0;
+  /** The space that the states will take, and the bytes that this run has appended. */
+  #stateBytes = 0;
+  #relocated = 0;
 
-  constructor(client: LogClient, loader: EntryLoader, room: Room, appender: RecordAppender) {
+  constructor(client: LogClient, loader: EntryLoader, appender: RecordAppender) {
     this.#client = client;
-    this.#room = room;
     this.#reader = new ReferenceReader(loader);
     this.#appender = appender;
   }
 
   /**
-   * Relocates what is below `limit`, as far as there is room beside a checkpoint that takes `stateBytes`.
-   * Returns whether that was all of it. `play` brings the views of `players` to the tail.
+   * Relocates what is below `limit`, and returns the bytes that it has appended. Stops early if the memory or
+   * the disk would have no space left for `stateBytes`. `play` brings the views of `players` to the tail.
    */
   *run(
     players: Players,
     limit: Position,
     stateBytes: number,
     play: () => Procedure<void>,
-  ): Procedure<boolean> {
-    const steps = yield* this.#stepsBelow(limit, players);
-    const room = this.#room;
-    this.#reserve = STATE_GROWTH * stateBytes + room.ofParts(MARGIN_PARTS * room.partBytes);
-    this.#budget = PART_OF_ROOM * (room.free() - this.#reserve);
-    for (const step of steps) {
-      const isAll = yield* this.#tryRelocate(step);
+  ): Procedure<number> {
+    this.#stateBytes = stateBytes;
+    this.#relocated = 0;
+    for (const step of yield* this.#stepsBelow(limit, players)) {
+      let hasSpace = true;
+      for (const [object, { player, references }] of step) {
+        hasSpace &&= yield* this.#relocate(object, player, references);
+      }
       yield* play();
-      if (!isAll) return false;
+      if (!hasSpace) break;
     }
-    return true;
+    return this.#relocated;
   }
 
-  /** False: there is no room for all of it. */
-  *#tryRelocate(step: Step): Procedure<boolean> {
-    try {
-      for (const [object, { player, references }] of step) {
-        if (!(yield* this.#relocate(object, player, references))) return false;
+  /** The bytes of the changes that the views refer to. */
+  *bytesOf(players: Players): Procedure<number> {
+    const turns = new Turns(this.#client.context);
+    let bytes = 0;
+    for (const step of yield* this.#stepsBelow(this.#client.tail(), players)) {
+      for (const { references } of step.values()) {
+        for (const at of references.sort((one, other) => one.position - other.position)) {
+          if (turns.isOver()) yield* turns.next();
+          const update = yield* unlessTrimmed(this.#reader.read(at));
+          bytes += update === undefined ? 0 : recordBytes(update);
+        }
       }
-      return true;
-    } catch (error) {
-      // Other threads have used the room meanwhile.
-      if (isLogFull(error)) return false;
-      throw error;
     }
+    return bytes;
   }
 
   *#relocate(object: ObjectId, player: Player, references: LogReference[]): Procedure<boolean> {
@@ -125,11 +119,10 @@ export class Relocation {
   }
 
   *#tryAppend(object: ObjectId, batch: readonly Update[], bytes: number): Procedure<boolean> {
-    const { partBytes } = this.#room;
-    const needed = bytes > partBytes ? this.#room.ofParts(bytes) : this.#room.ofEntry(bytes, 1);
+    const needed = this.#appender.footprintOf([bytes]);
     // Checked each time: other threads append meanwhile.
-    if (this.#budget <= 0 || needed > this.#room.free() - this.#reserve) return false;
-    this.#budget -= needed;
+    if (needed + this.#stateBytes > this.#client.space.free()) return false;
+    this.#relocated += needed;
     if (batch.length === 1) yield* this.#appender.record(batch[0], [streamOf(object)]);
     else yield* this.#appender.append(batch, [streamOf(object)]);
     yield* pause(0);

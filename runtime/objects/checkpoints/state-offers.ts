@@ -16,7 +16,6 @@ import { type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
-import type { Room } from './room.ts';
 import { type CheckpointWorld, StateEncoder } from './state-encoder.ts';
 
 /** States of more objects are not asked for: a list of them has to fit in an entry. */
@@ -30,23 +29,22 @@ const WHAT = 'a list for a checkpoint';
 export class StateOffers {
   readonly #world: CheckpointWorld;
   readonly #appender: RecordAppender;
-  readonly #room: Room;
   readonly #encoder: StateEncoder;
   /** Whether this thread is encoding states for another one. Set here only. */
   isOffering = false;
   #asked = 0;
 
-  constructor(world: CheckpointWorld, appender: RecordAppender, room: Room) {
+  constructor(world: CheckpointWorld, appender: RecordAppender) {
     this.#world = world;
     this.#appender = appender;
-    this.#room = room;
     this.#encoder = new StateEncoder(world);
   }
 
-  /** BEFORE the mark. Asks for nothing if there are too many objects, or half of the log is in use. */
+  /** BEFORE the mark. Asks for nothing if there are too many objects, or the memory or disk is half full. */
   *ask(objects: readonly ObjectId[]): Procedure<void> {
     const { views } = this.#world.client.memory;
-    const isSpacious = 2 * this.#room.free() >= this.#room.bytes;
+    const { space } = this.#world.client;
+    const isSpacious = space.free() >= space.used();
     const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
     const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
     const isAsked = list.length === 1;
@@ -109,7 +107,6 @@ export class StateOffers {
     // Not within the playback that has met the mark.
     yield* pause(0);
     yield* this.#encoder.encode();
-    this.#room.checkCheckpoint(this.#room.ofCheckpoint(this.#encoder.sizes));
     const sections = yield* this.#appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
     if (list.length === 1)

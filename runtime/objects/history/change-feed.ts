@@ -241,7 +241,7 @@ class CommittedEntries {
   *next(reach: Reach): Procedure<EntryChanges | undefined> {
     if (!this.isBegun) {
       // Commits above the checkpoints in the log are judged by what those say.
-      this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader));
+      this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader, this.#position));
       this.isBegun = true;
     }
     const turns = new Turns(this.#client.context, Turns.SHORT_STEPS);

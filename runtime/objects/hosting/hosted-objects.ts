@@ -42,7 +42,7 @@ export interface HostingWorld extends ThreadContext {
   readonly directory: Directory;
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
-  readonly compaction: Compaction;
+  readonly compaction: Pick<Compaction, 'opened'>;
   /** The binding for a new object; `host` gets its view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
@@ -143,9 +143,6 @@ export class HostedObjects {
     if (entry === undefined) {
       // BEFORE the name is taken for good: no name may be taken by a class that cannot be instantiated.
       detachedObject(type, DIRECTORY_ID, name, options);
-      this.#world.gate.runSync(() =>
-        this.#world.compaction.checkObjects(directory.entries.size + 1),
-      );
       entry = await directory.create(name, typeName, keepsReferences(type), commitIn(options));
     }
     checkType(name, typeName, entry.type);
@@ -161,6 +158,7 @@ export class HostedObjects {
     }
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
+    this.#world.compaction.opened(id, player);
     // What was written meanwhile is played in turns, not at once by the first read. That read reports errors.
     await this.#catchUp().catch(() => {});
     return object;

@@ -14,10 +14,50 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 
 export type Sections = ReadonlyMap<ObjectId, Section>;
 
+/** The checkpoints from some position on. */
+export class KnownCheckpoints {
+  #table = new CheckpointTable();
+  /** Every checkpoint below it is in the table, or is not wanted. */
+  #end: Position = 0;
+
+  /**
+   * The checkpoints from `start()` on that were not trimmed at one moment. `start` never decreases. Compare
+   * them with no later trim mark: that may be above all of them, because of one that is not among them.
+   */
+  *from(client: LogClient, loader: EntryLoader, start: () => Position): Procedure<CheckpointTable> {
+    const lowest = (): Position => Math.max(client.memory.sequencer.trimMark(), start());
+    for (;;) {
+      const trimmed = lowest();
+      try {
+        yield* this.#learn(client, loader, trimmed);
+        this.#table = this.#table.from(trimmed);
+        // Otherwise some may have been replaced, and trimmed, before they were read.
+        if (lowest() === trimmed) return this.#table;
+      } catch (error) {
+        if (!isTrimmedError(error) || lowest() === trimmed) throw error;
+      }
+    }
+  }
+
+  /** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim has overtaken it. */
+  *#learn(client: LogClient, loader: EntryLoader, trimmed: Position): Procedure<void> {
+    const reader = new StreamReader(client, CHECKPOINTS_ID, Math.max(this.#end, trimmed));
+    yield* reader.sync();
+    const positions = reader.takeKnown(Number.POSITIVE_INFINITY);
+    for (const position of positions) {
+      // Another checkpoint may have replaced it.
+      const index = yield* unlessTrimmed(indexAt(loader, position));
+      if (index !== undefined) this.#table.add({ ...decodeVerdicts(index, position), position });
+    }
+    // AFTER all of them: a procedure that looks meanwhile has to find them, too.
+    this.#end = Math.max(this.#end, (positions.at(-1) ?? -1) + 1);
+  }
+}
+
 class Found {
-  table = new CheckpointTable();
-  /** Every checkpoint below it is in the table, or trimmed. */
-  end: Position = 0;
+  /** Those that the current state may depend on. */
+  readonly recent = new KnownCheckpoints();
+  readonly all = new KnownCheckpoints();
   /** Those of the record read last: most objects are opened after the same one. */
   sections: { readonly position: Position; readonly all: Sections } | undefined;
 }
@@ -31,26 +71,21 @@ function foundOf(client: LogClient): Found {
 }
 
 /**
- * All checkpoints that were not trimmed at one moment. Compare them with no later trim mark: that may be
- * above all of them, because of a checkpoint that is not among them.
+ * The checkpoints that a reader of `position` and what follows needs. Unless that lies in the history, they are
+ * those that would be left if the history were trimmed: it may be large, on disk, and even damaged.
  */
 export function* checkpointsInLog(
   client: LogClient,
   loader: EntryLoader,
+  position: Position = Number.POSITIVE_INFINITY,
 ): Procedure<CheckpointTable> {
-  const { sequencer } = client.memory;
+  const { sequencer, usage } = client.memory;
   const found = foundOf(client);
-  for (;;) {
-    const trimmed = sequencer.trimMark();
-    try {
-      yield* learn(client, loader, found, trimmed);
-      found.table = found.table.from(trimmed);
-      // Otherwise some may have been replaced, and trimmed, before they were read.
-      if (sequencer.trimMark() === trimmed) return found.table;
-    } catch (error) {
-      if (!isTrimmedError(error) || sequencer.trimMark() === trimmed) throw error;
-    }
-  }
+  const recent = yield* found.recent.from(client, loader, () => usage.stateStart());
+  const start = usage.stateStart();
+  const isEnough =
+    start <= sequencer.trimMark() || (recent.furthest(position)?.limit ?? -1) >= start;
+  return isEnough ? recent : yield* found.all.from(client, loader, () => 0);
 }
 
 /** The checkpoint that covers most of the log; undefined: there is none. */
@@ -60,25 +95,6 @@ export function* newestCheckpoint(
 ): Procedure<PlacedVerdicts | undefined> {
   const all = yield* checkpointsInLog(client, loader);
   return all.furthest(Number.POSITIVE_INFINITY);
-}
-
-/** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim has overtaken it. */
-function* learn(
-  client: LogClient,
-  loader: EntryLoader,
-  found: Found,
-  trimmed: Position,
-): Procedure<void> {
-  const reader = new StreamReader(client, CHECKPOINTS_ID, Math.max(found.end, trimmed));
-  yield* reader.sync();
-  const positions = reader.takeKnown(Number.POSITIVE_INFINITY);
-  for (const position of positions) {
-    // Another checkpoint may have replaced it.
-    const index = yield* unlessTrimmed(indexAt(loader, position));
-    if (index !== undefined) found.table.add({ ...decodeVerdicts(index, position), position });
-  }
-  // AFTER all of them: a procedure that looks meanwhile has to find them, too.
-  found.end = Math.max(found.end, (positions.at(-1) ?? -1) + 1);
 }
 
 /** The encoded index in the record at `position`; undefined: there is none. Throws ERR_TRIMMED. */

@@ -25,6 +25,11 @@ export class Holds {
     return this.#lowest === undefined;
   }
 
+  /** The lowest position that this thread holds. */
+  get lowest(): Position | undefined {
+    return this.#lowest;
+  }
+
   /** The lowest position that any living thread needs; Infinity: none. */
   lowestOfAll(threads: ThreadTable): Position {
     const lives = (thread: ThreadIndex): boolean => threads.state(thread) === ThreadState.ALIVE;

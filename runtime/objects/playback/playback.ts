@@ -156,7 +156,7 @@ export class Playback {
     if (this.isOccupied || this.isFrozen) return false;
     if (this.position < limit) this.#pass(limit);
     if (this.position === limit) return true;
-    if (limit - this.position >= FAR) return false;
+    if (limit - this.position >= FAR || this.#client.isEvicted(this.position)) return false;
     this.isOccupied = true;
     const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
     try {
@@ -219,8 +219,14 @@ export class Playback {
     const { map, memory } = this.#client;
     const entries = limit - this.position;
     const far = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
-    if (entries < far || map.sequencer === NO_SEQUENCER) return yield* this.#scan(limit);
-    const mayJump = this.#listener.mayJump() && isWorthStates(memory.views.states(), entries);
+    // In the file an entry costs as much as it is long, so a few positions may be far.
+    const isInFile = this.#client.isEvicted(this.position);
+    if ((entries < far && !isInFile) || map.sequencer === NO_SEQUENCER)
+      return yield* this.#scan(limit);
+    const isStatesCheaper = isInFile
+      ? memory.views.states() <= memory.usage.bytesSince(this.position) / 2
+      : isWorthStates(memory.views.states(), entries);
+    const mayJump = this.#listener.mayJump() && isStatesCheaper;
     if (mayJump && (yield* this.#jump(Math.min(limit, this.#most)))) return;
     // What #pass() can skip needs no backpointers.
     if (memory.sequencer.knowsGrants(this.position)) return yield* this.#scan(limit);
@@ -366,15 +372,19 @@ export class Playback {
   /** Goes on from the newest checkpoint that covers more than was played, up to `most`. False: none does. */
   *#jump(most: Position): Procedure<boolean> {
     for (let before: Position = -1; ; ) {
-      const all = yield* checkpointsInLog(this.#client, this.loader);
-      this.judge.learnAll(all);
+      const all = yield* checkpointsInLog(this.#client, this.loader, most);
       const found = all.furthest(most);
-      if (found === undefined || found.covered <= this.position) return false;
+      if (found === undefined || found.covered <= this.position) {
+        this.judge.learnAll(all);
+        return false;
+      }
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
         const foreign = (body: () => void) => this.#foreign(body);
         const reading = { loader: this.loader, turns: new Turns(this.#client.context), foreign };
         const restore = yield* readStates(reading, this.players, sections);
+        // Only now: these checkpoints may say nothing about the positions that are skipped.
+        this.judge.learnAll(all);
         // All of them or none: what is read here may be trimmed before the last one is.
         this.#foreign(() => restore((object) => this.#changing(object)));
         this.position = found.covered;

@@ -15,7 +15,7 @@ export { checkDurability, commitIn, type Durability, durabilityIn } from '../../
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
 export { Feed, type FeedSource, type Reach } from '../../log/feed.ts';
-export { type KeptResults, untilRefused } from '../../log/kept.ts';
+export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/kept.ts';
 export { Line } from '../../log/line.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';

@@ -119,7 +119,7 @@ export class ProcessRun {
   /** The steps of units and sequencer: what they look at is no answer to the process. */
   #serveHere(): void {
     const { memory, recorder, log, incarnation } = this.#process;
-    const capacity = { limit: () => SLOTS, urgentLimit: () => SLOTS };
+    const capacity = { limit: () => SLOTS };
     const steps = new SequencerSteps(memory.raw.sequencer, capacity, incarnation);
     const inner = new OneSided(memory.raw, steps);
     const serve = inner.serve.bind(inner);

@@ -65,7 +65,7 @@ function asked(log: SimulatedLog, unit: number, type: MessageType, request = {})
 function staged(log: SimulatedLog, unit: number, position: Position, text: string): number {
   const client = log.clients[ANNE];
   const bytes = new TextEncoder().encode(text);
-  const offset = client.staging(unit).take(64, false);
+  const offset = client.staging(unit).take(64);
   const { words, bytes: area } = log.memory.unit(unit);
   const header = {
     position,
@@ -207,7 +207,7 @@ corfu('junk refuses writes, reads as junk and takes no bytes', () => {
 // protocol.md#write-once, #trim
 corfu('slots and bytes of a small unit are enough for any number of appends and trims', () => {
   const sizes = { streamHeaderWords: 3, slotCount: 64, chunkBytes: 1024, chunkCount: 6 };
-  const memory = new UnitMemory(allocateUnit({ ...sizes, headroomChunks: 1 }));
+  const memory = new UnitMemory(allocateUnit({ ...sizes }));
   const threads = new ThreadTable(allocateThreadTable(2));
   const quiescence = new Quiescence(threads);
   const unit = new StorageUnit({ memory, quiescence, tenure: () => 1 });
@@ -234,7 +234,7 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
   unit.start(context);
   const total = IS_LONG ? 1_000_000 : 30_000;
   for (let position = 0; position < total; position++) {
-    const offset = staging.take(64, false);
+    const offset = staging.take(64);
     if (offset === 0) assert.unreachable(`no bytes are left at position ${position}`);
     staging.willPublish(offset, position);
     send(UNIT_WRITE, position, offset >>> REFERENCE_SHIFT);

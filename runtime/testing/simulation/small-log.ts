@@ -8,6 +8,7 @@ import { THREAD_COUNTERS } from '../../../actors/thread-counters.ts';
 import { allocateCounters } from '../../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../../shared-memory/entry-layout.ts';
 import { allocateHomeTable } from '../../../shared-memory/home-table.ts';
+import { allocateUsage } from '../../../shared-memory/log-usage.ts';
 import { allocateSequencer } from '../../../shared-memory/sequencer-sizes.ts';
 import { allocateThreadTable } from '../../../shared-memory/thread-table.ts';
 import { allocateUnit } from '../../../shared-memory/unit-memory.ts';
@@ -27,6 +28,8 @@ export interface SmallSizes {
   readonly slots: number;
   readonly chunks: number;
   readonly chunkBytes: number;
+  /** The limit; none if not given, so that the units themselves fill up. */
+  readonly logBytes: number;
   /** Verdicts that are kept of commits; none if not given. */
   readonly verdicts: number;
   /** Whether one of the actor threads is the journal's. */
@@ -45,6 +48,7 @@ const CHUNK_BYTES = 256;
 const STREAMS_MAX = 24;
 /** So few that a thread is often a lap behind. */
 const GRANTS_KEPT = 32;
+const USAGE_SAMPLES = 1024;
 const EPOCHS_MAX = 512;
 const PROJECTION_BYTES = 1024;
 
@@ -53,6 +57,7 @@ export function smallLog(sizes: GivenSizes): { buffers: LogBuffers; memory: LogM
   const { storageUnits, replicas, hasSequencer = true, isKept } = sizes;
   const buffers = smallBuffers(sizes);
   const memory = new LogMemory(buffers);
+  memory.usage.setLimit(memory.sizes.logBytes);
   const sequencer = hasSequencer ? sequencerActor(0) : NO_SEQUENCER;
   memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
   if (hasSequencer && !isKept) memory.sequencer.setBuilt(1);
@@ -63,13 +68,12 @@ export function smallLog(sizes: GivenSizes): { buffers: LogBuffers; memory: LogM
 function smallBuffers(sizes: GivenSizes): LogBuffers {
   const { epochsMax = EPOCHS_MAX, streamsMax = STREAMS_MAX } = sizes;
   const { backpointers = 4, slots = 64, chunks = 64, spareUnits = 0, storageUnits } = sizes;
-  const { chunkBytes = CHUNK_BYTES, verdicts = 0, isKept = false } = sizes;
+  const { chunkBytes = CHUNK_BYTES, verdicts = 0, isKept = false, logBytes = Infinity } = sizes;
   const unit = {
     streamHeaderWords: streamHeaderWords(backpointers),
     slotCount: slots,
     chunkBytes,
     chunkCount: chunks,
-    headroomChunks: 2,
   };
   const threads = sizes.actorThreads + sizes.attachMax;
   const counters = allocateCounters(THREAD_COUNTERS, threads);
@@ -78,7 +82,8 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
       storageUnits,
       spareUnits,
       replicas: sizes.replicas,
-      logBytes: chunks * chunkBytes,
+      logBytes,
+      hasWindow: isKept,
       entryBytesMax: chunkBytes / 2,
       backpointers,
       actorThreads: sizes.actorThreads,
@@ -97,6 +102,7 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
     mailboxes: new SharedArrayBuffer(8),
     counters,
     views: allocateViewTable(threads),
+    usage: allocateUsage(Math.min(logBytes, chunks * chunkBytes), 0, USAGE_SAMPLES),
     verdicts: new SharedArrayBuffer(verdicts * LONG_BYTES),
   };
 }

@@ -32,7 +32,7 @@ const stages: Tenant = (unit, tenant, addresses) => {
   const staging = new Staging(chunks, tenant);
   let taken = 0;
   for (const address of addresses) {
-    const offset = staging.take(BYTES, false);
+    const offset = staging.take(BYTES);
     if (offset === 0) return taken;
     taken++;
     words[offset / WORD_BYTES] = tenant + address;
@@ -51,7 +51,7 @@ function stagesSmall(limitFirst: boolean): Tenant {
     const { chunks, slots, words } = viewsOn(unit);
     let taken = 0;
     for (const address of addresses) {
-      const chunk = chunks.lease(tenant, BYTES, false);
+      const chunk = chunks.lease(tenant, BYTES);
       if (chunk === NO_CHUNK) return taken;
       taken++;
       const used = chunks.used(chunk);

@@ -68,7 +68,7 @@ const inFlight: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const lane = laneOn(memory, thread, threads);
   announce(threads, thread);
-  const position = lane.append(PAYLOAD, [], false, EntryKind.APPLICATION, 0);
+  const position = lane.append(PAYLOAD, [], EntryKind.APPLICATION, 0);
   leave(threads, thread);
   return position;
 };
@@ -79,7 +79,7 @@ const looksEarly: Append = (memory, thread) => {
   const early = threads.notices();
   const lane = laneOn(memory, thread, { notices: () => early } as ThreadTable);
   announce(threads, thread);
-  const position = lane.append(PAYLOAD, [], false, EntryKind.APPLICATION, 0);
+  const position = lane.append(PAYLOAD, [], EntryKind.APPLICATION, 0);
   leave(threads, thread);
   return position;
 };

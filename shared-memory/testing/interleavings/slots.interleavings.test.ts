@@ -106,7 +106,7 @@ const readWell: Read = (unit, address) => readEntry(viewsOn(unit), address, addr
 function nextLap(read: Read, readers: readonly number[]): Program {
   const unit = allocateSmallUnit();
   const before = new UnitMemory(unit);
-  const offset = entryOffset(before, before.chunks.lease(1, 64, false));
+  const offset = entryOffset(before, before.chunks.lease(1, 64));
   stageEntry(before, offset, 0, 7);
   before.slots.tryWrite(0, referenceTo(offset));
   before.chunks.setUsed(0, SIZES.chunkBytes);
@@ -121,7 +121,7 @@ function nextLap(read: Read, readers: readonly number[]): Program {
     },
     writer: () => {
       const { chunks } = viewsOn(unit);
-      const chunk = chunks.lease(2, 64, false);
+      const chunk = chunks.lease(2, 64);
       return write(unit, chunk, 2, 8);
     },
   };

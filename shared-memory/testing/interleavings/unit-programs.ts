@@ -11,7 +11,6 @@ export const SIZES: UnitSizes = {
   slotCount: 2,
   chunkBytes: 64,
   chunkCount: 2,
-  headroomChunks: 0,
 };
 const PAYLOAD_WORDS = 2;
 const NO_HEADERS = new Int32Array(0);

@@ -33,7 +33,6 @@ function unitFor(rounds: number): SharedArrayBuffer {
     slotCount: ceilPowerOfTwo(rounds),
     chunkBytes: ceilPowerOfTwo(rounds * CACHE_LINE_BYTES),
     chunkCount: 1,
-    headroomChunks: 0,
     streamHeaderWords: 0,
   });
 }

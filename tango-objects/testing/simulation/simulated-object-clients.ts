@@ -237,11 +237,12 @@ export class SimulatedObjectClients {
         // Another thread may take the right over, and trim.
         return random.chance(0.5)
           ? run(host.parts.checkpointer.checkpoint())
-          : run(host.parts.checkpointer.cover(), true);
+          : run(host.parts.checkpointer.cover(tail), true);
       case 'forget':
-        return run(host.parts.checkpointer.forget(random.below(tail + 2)));
+        return run(host.parts.compaction.history.forget(random.below(tail + 2)));
       case 'compact':
-        return run(host.parts.compaction.run(random.chance(0.1)), true);
+        if (random.chance(0.3)) return run(host.parts.compaction.run(), true);
+        return run(compactNow(host.parts, random.chance(0.1)), true);
       case 'open':
         return run(host.open(random.pick(OBJECTS), random.chance(0.5)));
       case 'history':
@@ -388,4 +389,14 @@ function readsOf(view: ListView, key: string | undefined): ListOperation[] {
 
 function appendsOf(object: ObjectId, appended: readonly Appended[]): ListOperation[] {
   return appended.map(([key, value]) => ({ type: 'append', key: nameOf(object, key), value }));
+}
+
+/** As compaction without history, whether or not it is due. */
+function* compactNow(
+  { checkpointer, compaction }: ObjectHost['parts'],
+  takesOver: boolean,
+): Procedure<void> {
+  yield* checkpointer.tryWrite(() => true, { takesOver });
+  yield* compaction.history.advanceStateStart();
+  yield* compaction.history.trim(() => true);
 }

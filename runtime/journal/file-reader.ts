@@ -1,0 +1,259 @@
+/**
+ * Reads positions below the window mark from the store's file (protocol.md#window). Each thread has its own
+ * reader, and they share no index:
+ *
+ *   position ──▶ segment, by the first header of each ──▶ page (segment-index.ts) ──▶ entry
+ *
+ * The journal reuses and moves segments without telling readers. So every read is verified by a checksum, and
+ * after a mismatch the reader lists the segments again. A position that is still missing is trimmed, or damaged.
+ */
+import { crc32 } from 'node:zlib';
+import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
+import { TangoError } from '../../actors/tango-error.ts';
+import { EntryKind } from '../../shared-memory/entry-layout.ts';
+import { EntryReader, type EntrySlots } from '../../shared-memory/entry-reader.ts';
+import {
+  REFERENCE_SHIFT,
+  SlotOutcome,
+  UNIT_HEADER_BYTES,
+} from '../../shared-memory/slots-layout.ts';
+import { countOf } from '../objects/values/count-of.ts';
+import { Absent, BATCH_HEADER_BYTES, BatchReader, type RecordTaker } from './batch.ts';
+import { sharedDiskFile } from './disk-folder.ts';
+import type { ReadableFile } from './journal-folder.ts';
+import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
+import { placeOf, segmentsIn } from './segments.ts';
+import { STORE_NAME } from './store-file.ts';
+
+/** A listing can miss a segment that is being moved. */
+const LISTINGS_MAX = 3;
+/** The number of segments whose index a thread keeps: about 20 KiB each. */
+const INDEXED_MAX = 512;
+/** Where a page begins in its buffer. An EntryReader expects the header of a storage unit before it. */
+const PAGE_OFFSET = UNIT_HEADER_BYTES;
+
+/** Lets this thread read the file of a log with a window, through the owner's descriptor. */
+export function readFromStore(memory: LogMemory): void {
+  const { sharedFile } = memory;
+  memory.file = new FileReader(
+    memory,
+    sharedDiskFile(() => sharedFile.descriptor()),
+  );
+}
+
+export class FileReader implements EntryFile {
+  reader!: EntryReader;
+  readonly #memory: LogMemory;
+  readonly #file: ReadableFile;
+  readonly #shape: FileShape;
+  #loader: BatchLoader | undefined;
+  /** In the order of their positions. */
+  #segments: SegmentIndex[] = [];
+  /** The durable mark when the segments were listed: a later position may be in a segment that is not listed. */
+  #listedTo = 0;
+  /** The segments that have an index, the least recently used first. */
+  readonly #indexed = new Set<SegmentIndex>();
+  #bytes = new Uint8Array(0);
+  #records!: BatchReader;
+  /** For each record of the loaded page, its first position, and its offset or a negated Absent. */
+  #positions: number[] = [];
+  #offsets: number[] = [];
+  #end = 0;
+  /** The offset of the entry that at() has found. */
+  #found = 0;
+  /** The positions that batches up to #trimsBatch record as trimmed one by one. */
+  readonly #trimmed = new Set<number>();
+  #trimsBatch = 0;
+
+  constructor(memory: LogMemory, file: ReadableFile) {
+    const { id, segmentBytes } = memory.sharedFile;
+    this.#memory = memory;
+    this.#file = file;
+    this.#shape = { id, segmentBytes, backpointers: memory.sizes.backpointers };
+  }
+
+  at(position: number, ignoresTrims = false): 'entry' | 'junk' | 'trimmed' {
+    const isLoaded = position >= this.#positions[0] && position < this.#end;
+    if (!isLoaded && !this.#retry(position, () => this.#tryLoad(position))) return 'trimmed';
+    const offset = this.#offsets[countOf(this.#positions, (first) => first <= position) - 1];
+    if (offset === -Absent.JUNK) return 'junk';
+    // A position whose replicas were all lost before it was written counts as trimmed.
+    if (offset < 0) return 'trimmed';
+    this.#found = offset;
+    if (!this.reader.find(position, position)) throw this.#damaged(position);
+    const mayBeTrimmed = !ignoresTrims && this.reader.kind !== EntryKind.OBJECTS;
+    return mayBeTrimmed && this.#isTrimmedAlone(position) ? 'trimmed' : 'entry';
+  }
+
+  verify(position: number): number {
+    let next = position;
+    const verifies = (): boolean => {
+      const page = this.#pageOf(position);
+      const segment = [...this.#indexed].at(-1);
+      if (page?.checksum === undefined || segment === undefined) return false;
+      segment.pageOf(this.#memory.sequencer.windowMark() - 1, this.#batches);
+      const damaged = segment.firstDamaged(position);
+      if (damaged !== undefined) throw this.#damaged(damaged);
+      next = segment.end;
+      return true;
+    };
+    return this.#retry(position, verifies) ? next : position + 1;
+  }
+
+  get #batches(): BatchLoader {
+    return (this.#loader ??= new BatchLoader(this.#file, this.#shape));
+  }
+
+  /** Calls `attempt` until it succeeds. Returns false if `position` is trimmed. Throws ERR_CORRUPT. */
+  #retry(position: number, attempt: () => boolean): boolean {
+    if (position >= this.#listedTo) this.#list(false);
+    for (let listings = 0; !attempt(); listings++) {
+      // AFTER the read: a segment is reused only once the trim mark has passed it.
+      if (position < this.#memory.sequencer.trimMark()) return false;
+      if (listings === LISTINGS_MAX) throw this.#damaged(position);
+      this.#list(true);
+    }
+    return true;
+  }
+
+  /** Reads the first header of each segment. Unless `isFull`, skips segments that are known to be in use. */
+  #list(isFull: boolean): void {
+    const { sequencer } = this.#memory;
+    const { segmentBytes } = this.#shape;
+    // BEFORE the reads.
+    const durable = sequencer.durableMark();
+    const trimMark = sequencer.trimMark();
+    const inUse = isFull ? [] : this.#segments.filter(({ first }) => first > trimMark);
+    const known = new Map(inUse.map((segment) => [segment.index, segment]));
+    const segments: SegmentIndex[] = [];
+    this.#batches.invalidate();
+    for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
+      const segment = known.get(index);
+      const batch = segment
+        ? undefined
+        : this.#batches.headerAt(placeOf(index, segmentBytes), BATCH_HEADER_BYTES);
+      if (segment) segments.push(segment);
+      else if (batch && batch.first < durable)
+        segments.push(new SegmentIndex(index, batch, segmentBytes));
+    }
+    this.#segments = segments.sort((a, b) => a.number - b.number);
+    this.#listedTo = durable;
+    const listed = new Set(segments);
+    for (const segment of this.#indexed) if (!listed.has(segment)) this.#indexed.delete(segment);
+  }
+
+  /** Marks the page's segment as the most recently used. */
+  #pageOf(position: number): Page | undefined {
+    const segments = this.#segments;
+    for (let i = countOf(segments, ({ first }) => first <= position) - 1; i >= 0; i--) {
+      const segment = segments[i];
+      const page = segment.pageOf(position, this.#batches);
+      // Only a segment whose first batch is torn hides an earlier one.
+      if (segment.lastNumber < segment.number) continue;
+      this.#markUsed(segment);
+      return page;
+    }
+    return undefined;
+  }
+
+  #markUsed(segment: SegmentIndex): void {
+    this.#indexed.delete(segment);
+    this.#indexed.add(segment);
+    if (this.#indexed.size <= INDEXED_MAX) return;
+    const [oldest] = this.#indexed;
+    this.#indexed.delete(oldest);
+    oldest.clear();
+  }
+
+  #tryLoad(position: number): boolean {
+    const page = this.#pageOf(position);
+    if (page?.checksum === undefined) return false;
+    const length = page.end - page.start;
+    this.#end = 0;
+    if (PAGE_OFFSET + length > this.#bytes.length) this.#allocate(PAGE_OFFSET + length);
+    const bytes = this.#bytes.subarray(PAGE_OFFSET, PAGE_OFFSET + length);
+    if (this.#file.read(bytes, page.start) < length || crc32(bytes) !== page.checksum) return false;
+    this.#positions = [];
+    this.#offsets = [];
+    const nextHeader = PAGE_OFFSET + page.nextHeader - page.start;
+    const range = { start: PAGE_OFFSET, end: PAGE_OFFSET + length, first: page.first, nextHeader };
+    this.#end = this.#records.recordsIn(range, this.#taker);
+    return position < this.#end;
+  }
+
+  readonly #taker: RecordTaker = {
+    entry: (position, _from, offset) => {
+      this.#positions.push(position);
+      this.#offsets.push(offset);
+    },
+    absent: (position, _count, what) => {
+      this.#positions.push(position);
+      this.#offsets.push(-what);
+    },
+    trimmed: () => {},
+  };
+
+  #allocate(length: number): void {
+    const buffer = new ArrayBuffer(Math.max(length, 2 * this.#bytes.length));
+    this.#bytes = new Uint8Array(buffer);
+    this.#records = new BatchReader(this.#bytes, this.#shape.id, this.#shape.backpointers);
+    // The page is this thread's own copy, so nothing can overwrite an entry while it is read.
+    const slots: EntrySlots = {
+      load: () => this.#found >> REFERENCE_SHIFT,
+      look: () => SlotOutcome.WRITTEN,
+      watermark: () => 0,
+      addressLimit: () => Number.POSITIVE_INFINITY,
+    };
+    const { headerWords } = this.#memory.sequencer;
+    this.reader = new EntryReader(slots, new Int32Array(buffer), this.#bytes, headerWords);
+  }
+
+  /** `log.trim` is recorded in a later batch. If the store has such records, each thread reads them once. */
+  #isTrimmedAlone(position: number): boolean {
+    const { sharedFile } = this.#memory;
+    if (position >= sharedFile.trimsEnd()) return false;
+    const last = sharedFile.trimsBatch();
+    if (last > this.#trimsBatch) {
+      for (let listings = 0; listings < LISTINGS_MAX && !this.#tryCollectTrims(last); listings++) {
+        this.#list(true);
+      }
+      // A damaged batch does not keep earlier entries from being read.
+      this.#trimsBatch = last;
+    }
+    return this.#trimmed.has(position);
+  }
+
+  /** Adds the trims of the batches up to number `last`. Returns whether it has found all of these batches. */
+  #tryCollectTrims(last: number): boolean {
+    const trimMark = this.#memory.sequencer.trimMark();
+    const segments = this.#segments;
+    const inUse = countOf(segments, ({ first }) => first <= trimMark) - 1;
+    const unseen = countOf(segments, ({ number }) => number <= this.#trimsBatch) - 1;
+    let reached: number | undefined;
+    let isComplete = true;
+    // Starts one segment earlier, since the one that the search has found may begin with a torn batch.
+    for (const segment of segments.slice(Math.max(0, inUse - 1, unseen - 1))) {
+      if (segment.number > last) break;
+      this.#batches.invalidate();
+      while (segment.lastNumber < last && segment.tryExtend(this.#batches));
+      if (segment.lastNumber < segment.number) continue;
+      for (const position of segment.takeTrimmed()) this.#trimmed.add(position);
+      if (reached !== undefined && segment.number > reached + 1 && segment.first > trimMark)
+        isComplete = false;
+      reached = segment.lastNumber;
+      this.#markUsed(segment);
+    }
+    for (const position of this.#trimmed) {
+      if (position >= trimMark) break;
+      this.#trimmed.delete(position);
+    }
+    return isComplete && reached !== undefined && reached >= last;
+  }
+
+  #damaged(position: number): TangoError {
+    const segment = this.#segments[countOf(this.#segments, ({ first }) => first <= position) - 1];
+    const offset = segment?.damageNear(position) ?? placeOf(0, 0);
+    const text = `the store is damaged: file=${STORE_NAME}, offset=${offset}`;
+    return new TangoError('ERR_CORRUPT', text, { position });
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * On disk, the storage units hold only the newest positions of the log (protocol.md#window).
+ *
+ *   ── trimmed ──┬── in the file ──┬── in both ──┬── in memory ──┬──▶
+ *            trim mark        window mark   durable mark        tail
+ */
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { ProjectionMap } from '../../actors/projection.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import { dropFromUnits } from '../log/chain.ts';
+import type { LogAccess } from '../log/log-access.ts';
+import type { JournalContents } from './journal-reader.ts';
+import type { StoreFile } from './store-file.ts';
+
+/** What stays in memory although it is durable, so that threads that are slightly behind do not read the file. */
+const WINDOW_BYTES = 2 * 1024 * 1024;
+/** The same as a share of the slots, for entries that are very small. */
+const WINDOW_SLOTS_SHARE = 1 / 8;
+/** The number of parts in which the bytes of a segment are spread over its positions. */
+const PARTS_PER_SEGMENT = 8;
+
+/**
+ * Makes the log continue where a store ends, with all of the store below the window. `junk` more positions
+ * become junk. No other thread knows the log yet, and its sequencer has to be built afterwards.
+ */
+export function openWindow(
+  memory: LogMemory,
+  { file, shape }: StoreFile,
+  contents: JournalContents,
+  junk: number,
+): void {
+  const { sequencer, sharedFile, layoutStore, threads } = memory;
+  const { mark, trimMark, number } = contents.end;
+  const projection = layoutStore.latest();
+  assert(projection !== undefined, 'the first projection is installed');
+  const map = new ProjectionMap(projection);
+  for (const { unit, address } of map.prefixAddresses(mark)) memory.unit(unit).slots.wipe(address);
+  for (let position = mark; position < mark + junk; position++) {
+    for (const unit of map.chainOf(position)) {
+      const outcome = memory.unit(unit).slots.tryJunk(map.addressOf(position));
+      assert(outcome === SlotOutcome.OK, 'the positions that a crash has lost fit the slots');
+    }
+  }
+  sequencer.raiseTrimMark(trimMark);
+  sequencer.raiseWindowMark(mark);
+  sequencer.setTail(mark + junk);
+  sequencer.raiseDecidedMark(mark + junk);
+  sequencer.raiseDurableMark(mark + junk);
+  threads.numberFrom(contents.threads);
+  sharedFile.open(file.descriptor ?? -1, shape.id, shape.segmentBytes);
+  if (contents.mayHaveTrims) sharedFile.noteTrims(number, mark);
+  countBytes(memory, contents);
+}
+
+/** The size of each entry is not known without reading it, so a segment's entries count as equally large. */
+function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents): void {
+  for (const [i, { first }] of end.segments.entries()) {
+    const positions = (end.segments[i + 1]?.first ?? end.mark) - first;
+    for (let part = 1; part <= PARTS_PER_SEGMENT; part++) {
+      const position = first + Math.floor(((part - 0.5) * positions) / PARTS_PER_SEGMENT);
+      usage.add(Math.floor(recordBytes[i] / PARTS_PER_SEGMENT), position);
+    }
+  }
+}
+
+/**
+ * Drops durable positions from the storage units, except for the newest. If this thread dies after it has
+ * raised the mark, the housekeeper tells the units.
+ */
+export function evict(client: LogAccess): void {
+  const { sequencer, usage } = client.memory;
+  const durable = sequencer.durableMark();
+  const slots = Math.floor(client.memory.unit(0).slots.count * WINDOW_SLOTS_SHARE);
+  /** Where the window would begin if it were `times` as large. */
+  const startOf = (times: number): number =>
+    Math.min(
+      durable,
+      Math.max(usage.positionBefore(times * WINDOW_BYTES), durable - times * slots),
+    );
+  if (startOf(2) <= sequencer.memoryMark()) return;
+  const position = startOf(1);
+  // BEFORE the units: a reader that finds nothing there checks the mark again.
+  sequencer.raiseWindowMark(position);
+  client.run(dropFromUnits(client, position), { done: () => {}, failed: () => {} });
+}

@@ -1,0 +1,72 @@
+/** Applies `logBytes` to the entries of `log.append`. Checkpoints and the log's own entries are exempt. */
+import { TangoError } from '../../actors/tango-error.ts';
+import type { LogAccess } from './log-access.ts';
+import type { Position } from './log-entry.ts';
+import { Look } from './look.ts';
+
+/** The share of the limit, and of the positions, that these entries may fill. The rest is for objects. */
+const APPEND_SHARE = 15 / 16;
+
+export class AppendLimit {
+  readonly #client: LogAccess;
+  /** The bytes that this thread may append before it checks again. */
+  #credit = 0;
+  /** Every position below it is trimmed or junk. */
+  #start: Position = 0;
+
+  constructor(client: LogAccess) {
+    this.#client = client;
+  }
+
+  /** Returns ERR_LOG_FULL if an entry that takes `bytes` would exceed the limit. */
+  refusalOf(bytes: number): TangoError | undefined {
+    this.#credit -= bytes;
+    if (this.#credit >= 0) return undefined;
+    this.#start = Math.max(this.#start, this.#client.memory.sequencer.trimMark());
+    if (this.#tryRenew(bytes) || (this.#skipTrimmed() && this.#tryRenew(bytes))) return undefined;
+    const { space } = this.#client;
+    const [max, used] = [this.#bytesMax(), this.#used()];
+    const sizes =
+      used + bytes > max
+        ? `needed=${bytes}, free=${Math.max(0, max - used)}, used=${used}, max=${max}`
+        : `positions=${this.#client.tail() - this.#start}, max=${this.#positionsMax()}`;
+    const text = `the log has reached its limit, ${space.describeLimit()}: ${sizes}`;
+    return new TangoError('ERR_LOG_FULL', `${text}; trim the log, or ${space.adviceOnLimit()}`);
+  }
+
+  #tryRenew(bytes: number): boolean {
+    const { memory } = this.#client;
+    const left = this.#bytesMax() - this.#used() - bytes;
+    const isAllowed = left >= 0 && memory.sequencer.tail() - this.#start < this.#positionsMax();
+    this.#credit = isAllowed ? Math.min(left, memory.usage.step) : 0;
+    return isAllowed;
+  }
+
+  #used(): number {
+    const { space } = this.#client;
+    return space.used(this.#start) + space.inFlight;
+  }
+
+  #bytesMax(): number {
+    return Math.floor(this.#client.space.limit * APPEND_SHARE);
+  }
+
+  #positionsMax(): number {
+    return Math.ceil(this.#client.space.positionsMax * APPEND_SHARE);
+  }
+
+  /** Positions at the start of the log that `log.trim` has removed do not count. Returns whether there are any. */
+  #skipTrimmed(): boolean {
+    const [look, before, tail] = [new Look(this.#client), this.#start, this.#client.tail()];
+    try {
+      for (; this.#start < tail; this.#start++) {
+        const found = look.at(this.#start);
+        if (found !== 'trimmed' && found !== 'junk') break;
+      }
+    } catch (error) {
+      // A lost or damaged position counts, like an entry.
+      if (!(error instanceof TangoError)) throw error;
+    }
+    return this.#start > before;
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * The limit on the data of all objects: a share of `logBytes`, or of what the disk can hold. It is a policy, so
+ * an estimate is enough, and a change that frees data is never refused.
+ *
+ * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth, and
+ * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The data
+ * is measured again only when too much was appended without being tracked, or before a doubtful refusal.
+ */
+import { TangoError } from '../../../actors/tango-error.ts';
+import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
+import type { ObjectPlayer } from '../base/object-binding.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
+import type { LogClient, Procedure } from '../records/log.ts';
+import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
+import type { Checkpointer } from './checkpointer.ts';
+import type { Compaction } from './compaction.ts';
+import { expireDue } from './due-entries.ts';
+import { type Growth, growthOf } from './growth.ts';
+
+/** The log has to hold two checkpoints and the changes between them. */
+const DATA_SHARE = 0.45;
+/** From this share of the maximum on, every change is tracked, and there is one warning. */
+const NEAR_SHARE = 0.8;
+/** The share of the maximum by which the estimate may be wrong before the data is measured again. */
+const TOLERANCE = 1 / 64;
+/** Refusals spend at most this share of the time on measuring. */
+const MEASURING_SHARE = 1 / 10;
+
+interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
+  readonly checkpointer: Pick<Checkpointer, 'measure'>;
+  readonly compaction: Pick<
+    Compaction,
+    'isOn' | 'isWriting' | 'lacksSpace' | 'makeSpace' | 'spaceError'
+  >;
+  readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
+  /** The time by which entries expire. */
+  now(): number;
+}
+
+interface Candidate {
+  readonly record: ObjectRecord;
+  readonly bytes: number;
+}
+
+/** How many bytes the data of all objects may take. */
+export function dataBytesMax({ space }: LogClient): number {
+  return Math.floor(DATA_SHARE * space.capacity());
+}
+
+export class DataLimit {
+  readonly #context: LimitContext;
+  /** Of this thread's last measurement: the earliest deadline in unopened maps, when another may start, the tail. */
+  #nextDeadline = Number.POSITIVE_INFINITY;
+  #nextMeasurementMs = 0;
+  #tail = -1;
+
+  constructor(context: LimitContext) {
+    this.#context = context;
+  }
+
+  /** Whether changes of `bytes` have to go through refusalsOf(). */
+  isNear(bytes: number): boolean {
+    const { client, compaction } = this.#context;
+    if (compaction.lacksSpace(bytes)) return true;
+    if (!compaction.isOn) return false;
+    const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
+    return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
+  }
+
+  /** Waits until the log has space for the changes, which share an entry. Returns those that are refused. */
+  *refusalsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
+    const { client, compaction } = this.#context;
+    let growths = yield* this.#growthsOf(changes);
+    // Expired entries and the time that a measurement takes may have changed the views.
+    if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))
+      growths = yield* this.#growthsOf(changes);
+    const refusals = new Map<C, TangoError>();
+    const max = compaction.isOn ? dataBytesMax(client) : Number.POSITIVE_INFINITY;
+    let used = client.memory.usage.data().bytes;
+    let [allowedBytes, error] = [0, undefined as TangoError | undefined];
+    for (const [i, change] of changes.entries()) {
+      const { bytes } = growths[i];
+      if (bytes > 0 && used + bytes > max)
+        refusals.set(change, (error ??= this.#limitError(bytes, used, max)));
+      else {
+        used = Math.max(0, used + bytes);
+        allowedBytes += change.bytes;
+      }
+    }
+    if (allowedBytes === 0) return refusals;
+    const spaceError = (yield* compaction.makeSpace(allowedBytes))
+      ? undefined
+      : compaction.spaceError(allowedBytes);
+    let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
+    for (const [i, change] of changes.entries()) {
+      if (spaceError && growths[i].bytes >= 0 && !refusals.has(change))
+        refusals.set(change, spaceError);
+      if (refusals.has(change)) continue;
+      client.memory.usage.track(growths[i].bytes, change.bytes + entryBytes);
+      if (growths[i].hasBulkRemoval) client.memory.usage.noteBulkRemoval();
+      entryBytes = 0;
+    }
+    if (used >= NEAR_SHARE * max) this.#warn(used, max);
+    return refusals;
+  }
+
+  *#growthsOf(changes: readonly Candidate[]): Procedure<Growth[]> {
+    const { client, hosted, playback } = this.#context;
+    yield* playback.playTo(client.tail());
+    const find = (object: ObjectId): ObjectPlayer | undefined => hosted.healthy(object);
+    return client.outside(() =>
+      playback.onTrial(() => changes.map(({ record }) => growthOf(record, find))),
+    );
+  }
+
+  /** Expires entries and measures the data, as far as the decision depends on it. Returns whether it has. */
+  *#tryImproveEstimate(growths: readonly Growth[]): Procedure<boolean> {
+    const { client, playback, now } = this.#context;
+    const needed = growths.reduce((sum, { bytes }) => sum + Math.max(0, bytes), 0);
+    const { usage } = client.memory;
+    const isRefused = (): boolean =>
+      needed > 0 && usage.data().bytes + needed > dataBytesMax(client);
+    const hasExpired = isRefused() && (yield* expireDue(client, playback, now()));
+    const isInDoubt = (): boolean =>
+      isRefused() ? this.#mayBeTooHigh(usage.data()) : this.#mayBeTooLow(usage.data());
+    let hasMeasured = false;
+    // A checkpoint of this thread cancels the measurement, and takes one itself.
+    while (isInDoubt() && !(hasMeasured = yield* this.#tryMeasure()));
+    const hasExpiredSince =
+      hasMeasured && isRefused() && (yield* expireDue(client, playback, now()));
+    return hasExpired || hasMeasured || hasExpiredSince;
+  }
+
+  #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
+    const { client, compaction } = this.#context;
+    const max = dataBytesMax(client);
+    // The parts of a checkpoint count as untracked until it ends.
+    if (compaction.isWriting) return false;
+    return (
+      hasBulkRemovals ||
+      (untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max)
+    );
+  }
+
+  #mayBeTooHigh({ hasBulkRemovals, bytesSinceMeasured }: DataEstimate): boolean {
+    const { client, now } = this.#context;
+    if (hasBulkRemovals) return true;
+    if (client.context.now() < this.#nextMeasurementMs) return false;
+    // Other processes track their deletions in their own memory.
+    const mayOthersHaveDeleted = client.gateway !== undefined && this.#tail !== client.tail();
+    return (
+      mayOthersHaveDeleted ||
+      bytesSinceMeasured > TOLERANCE * dataBytesMax(client) ||
+      now() >= this.#nextDeadline
+    );
+  }
+
+  *#tryMeasure(): Procedure<boolean> {
+    const { checkpointer, client, now } = this.#context;
+    const startMs = client.context.now();
+    const measured = yield* checkpointer.measure(() => false, now());
+    if (measured === undefined) return false;
+    this.#nextDeadline = measured.nextDeadline;
+    this.#tail = client.tail();
+    this.#nextMeasurementMs = startMs + (client.context.now() - startMs) / MEASURING_SHARE;
+    return true;
+  }
+
+  #limitError(needed: number, used: number, max: number): TangoError {
+    const { space } = this.#context.client;
+    const sizes = `needed=${Math.ceil(needed)}, free=${Math.max(0, max - Math.floor(used))}, used=${Math.floor(used)}, max=${max}`;
+    const share = `${100 * DATA_SHARE} %`;
+    if (space.isBoundByDisk()) {
+      const text = `the disk is too full for more data: ${sizes}, which is ${share} of the space that the store can get`;
+      return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
+    }
+    const text = `the objects have reached their limit: ${sizes}, which is ${share} of ${space.describeLimit()}`;
+    return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
+  }
+
+  #warn(used: number, max: number): void {
+    const { memory, space } = this.#context.client;
+    if (!memory.views.mayWarn()) return;
+    const percent = Math.round((100 * used) / max);
+    const text = `objects take up ${percent} % of their limit: bytes=${Math.floor(used)}, bytesMax=${max}`;
+    const remedy = space.isBoundByDisk() ? 'free disk space' : space.adviceOnLimit();
+    const detail = `Changes that add data will be refused: delete something, or ${remedy}.`;
+    process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_NEARLY_FULL', detail });
+  }
+}

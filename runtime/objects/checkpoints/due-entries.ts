@@ -1,0 +1,42 @@
+/**
+ * Expires the entries of maps that are due, so that they do not count against the limit. The usual sweep waits
+ * behind the thread's other changes, one of which is waiting for this, so the commits are appended directly.
+ */
+import type { Playback } from '../playback/playback.ts';
+import type { LogClient, Procedure } from '../records/log.ts';
+import { type Commit, RecordKind, recordBytes, streamOf } from '../records/record.ts';
+import { RecordAppender } from './record-appender.ts';
+
+const KEYS_PER_COMMIT = 128;
+/** A commit aborts if one of its keys is changed meanwhile. After this many in a row, the map is left. */
+const ABORTS_MAX = 8;
+
+/** `playback` is at the tail, and stays there. Returns whether anything was due at the time `now`. */
+export function* expireDue(client: LogClient, playback: Playback, now: number): Procedure<boolean> {
+  const appender = new RecordAppender(client);
+  let wasDue = false;
+  for (const [object, player] of [...playback.players]) {
+    for (let aborts = 0; aborts < ABORTS_MAX && (player.nextDeadline?.() ?? Infinity) <= now; ) {
+      const [updates, count] = [
+        player.dueUpdates?.(now, KEYS_PER_COMMIT) ?? [],
+        player.count?.() ?? 0,
+      ];
+      if (updates.length === 0) break;
+      wasDue = true;
+      const reads = updates.map(({ keys: [key] }) => ({ object, key }));
+      const commit: Commit = {
+        kind: RecordKind.COMMIT,
+        snapshot: playback.position,
+        reads,
+        updates,
+      };
+      const growth = updates.reduce((sum, update) => sum + (player.growthOf?.(update) ?? 0), 0);
+      yield* appender.record(commit, [streamOf(object)]);
+      yield* playback.playTo(client.tail());
+      const hasShrunk = (player.count?.() ?? 0) < count;
+      aborts = hasShrunk ? 0 : aborts + 1;
+      if (hasShrunk) client.memory.usage.track(growth, recordBytes(commit));
+    }
+  }
+  return wasDue;
+}

@@ -1,0 +1,42 @@
+/** Finds the part of a store that the current state of the objects depends on, and verifies it. */
+import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
+import { KnownCheckpoints } from '../playback/checkpoints-in-log.ts';
+import { EntryLoader } from '../records/entry-loader.ts';
+import {
+  type LogClient,
+  type Position,
+  type Procedure,
+  pause,
+  StreamReader,
+} from '../records/log.ts';
+import { replacedBy } from './replaced-range.ts';
+
+/** The search for the newest checkpoint goes back from the tail, this much further in each round. */
+const SEARCH_FACTOR = 2;
+
+/** For a store that is being opened. Throws ERR_CORRUPT with file and offset, ERR_UNSUPPORTED. */
+export function* verifyState(client: LogClient): Procedure<void> {
+  const { file, sequencer } = client.memory;
+  let position = Math.max(sequencer.trimMark(), yield* findStateStart(client));
+  while (file !== undefined && position < sequencer.windowMark()) {
+    position = file.verify(position);
+    yield* pause(0);
+  }
+}
+
+function* findStateStart(client: LogClient): Procedure<Position> {
+  const { sequencer, usage } = client.memory;
+  const [loader, tail, trimMark] = [new EntryLoader(client), client.tail(), sequencer.trimMark()];
+  for (let back = 1, from = tail; from > trimMark; back *= SEARCH_FACTOR) {
+    from = Math.max(trimMark, tail - back);
+    const table = yield* new KnownCheckpoints().from(client, loader, () => from);
+    const newest = table.furthest(Number.POSITIVE_INFINITY);
+    if (newest === undefined) continue;
+    usage.raiseStateStart(yield* replacedBy(client, loader, newest));
+    return usage.stateStart();
+  }
+  // Without a checkpoint, the objects depend on everything since the first of them was created.
+  const directory = new StreamReader(client, DIRECTORY_ID, trimMark);
+  yield* directory.sync();
+  return Math.min(tail, directory.nextPosition);
+}
