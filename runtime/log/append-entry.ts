@@ -11,7 +11,7 @@ const UNDER_WAY_MAX = 64;
 /** Several appends at a time. Their positions may be in another order than the calls. */
 export class EntryAppends {
   readonly #client: LogAccess;
-  readonly #urgent: boolean;
+  readonly urgent: boolean;
   readonly #underWayMax: number;
   #underWay = 0;
   #failure: { readonly error: unknown } | undefined;
@@ -19,7 +19,7 @@ export class EntryAppends {
   /** `urgent`: see Appended. */
   constructor(client: LogAccess, urgent = true) {
     this.#client = client;
-    this.#urgent = urgent;
+    this.urgent = urgent;
     // Within a process there is nothing to wait for.
     this.#underWayMax = client.gateway === undefined ? 1 : UNDER_WAY_MAX;
   }
@@ -45,7 +45,7 @@ export class EntryAppends {
         this.#failure ??= { error };
       },
     };
-    this.#client.append(payload, streams, this.#urgent, completion, kind);
+    this.#client.append(payload, streams, this.urgent, completion, kind);
     while (this.#underWay >= this.#underWayMax) yield* pause(POLL_MS);
     if (this.#failure !== undefined) yield* this.end();
   }

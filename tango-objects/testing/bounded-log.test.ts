@@ -92,10 +92,10 @@ const BEARABLE: readonly Shape[] = [
 ];
 
 const TOO_MUCH: readonly Shape[] = [
-  { logBytes: 8 * MIB, keys: 1, bytes: 3e6 },
+  { logBytes: 8 * MIB, keys: 1, bytes: 4e6 },
   { logBytes: 8 * MIB, keys: 50, bytes: 1e5 },
   { logBytes: 8 * MIB, keys: 1, bytes: 9e6 },
-  { logBytes: MIB, keys: 1, bytes: 4e5 },
+  { logBytes: MIB, keys: 1, bytes: 5e5 },
   { logBytes: MIB, keys: 8, bytes: 1e5 },
   { logBytes: 256 * KIB, keys: 200, bytes: 2_000, entryBytesMax: 4096 },
 ];

@@ -257,7 +257,7 @@ export class Checkpointer {
     const held = Math.max(limitBefore, Math.min(this.#heldAtMark, covered, lowestHold()));
     const verdicts = yield* abortedFrom(client, playback, held, covered, limitBefore);
     const offered = Array.from(this.#offered.values(), ({ bytes }) => bytes);
-    this.#publishSize([...this.#encoder.sizes, ...offered], 0);
+    this.#publishSize([...this.#encoder.sizes, ...offered]);
     this.#checkSpace(this.#appender.footprintOf(this.#encoder.sizes));
     // Another thread has taken over, and writes the same states.
     const writer = client.memory.views.owner(Right.CHECKPOINT);
@@ -267,8 +267,6 @@ export class Checkpointer {
       if (!this.#encoder.states.has(object)) sections.push(section);
     }
     this.#encoder.clear();
-    const sizes = sections.map(({ bytes }) => bytes);
-    this.#publishSize(sizes, this.#appender.footprintOf(sizes));
     const relocated = this.#relocated || lowestIn(sections) < covered ? this.#relocated : undefined;
     const pieces: Uint8Array[] = [];
     const turns = new Turns(client.context);
@@ -291,16 +289,13 @@ export class Checkpointer {
     return covered;
   }
 
-  /** The states have these sizes at the mark. `written`: the bytes of their parts, which add no data. */
-  #publishSize(sizes: readonly number[], written: number): void {
+  /** The states have these sizes at the mark. */
+  #publishSize(sizes: readonly number[]): void {
     const moment = this.#usageAtMark;
     // Without relocation, the size of the values in the log is not known.
     if (moment === undefined || this.#relocated === undefined) return;
     const dataBytes = dataBytesOf(sizes, this.#relocated);
-    this.#world.client.memory.usage.setMeasured(dataBytes, {
-      ...moment,
-      total: moment.total + written,
-    });
+    this.#world.client.memory.usage.setMeasured(dataBytes, moment);
   }
 
   /** The parts of a checkpoint that does not fit would take the space that the next attempt needs. */

@@ -9,6 +9,7 @@
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
+import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { LogClient, Procedure } from '../records/log.ts';
 import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
@@ -27,11 +28,8 @@ const TOLERANCE = 1 / 64;
 const MEASURING_SHARE = 1 / 10;
 
 interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
-  readonly checkpointer: Pick<Checkpointer, 'measure'>;
-  readonly compaction: Pick<
-    Compaction,
-    'isOn' | 'isWriting' | 'lacksSpace' | 'makeSpace' | 'spaceError'
-  >;
+  readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
+  readonly compaction: Pick<Compaction, 'isOn' | 'lacksSpace' | 'makeSpace' | 'spaceError'>;
   readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
   /** The time by which entries expire. */
   now(): number;
@@ -65,6 +63,11 @@ export class DataLimit {
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
+  }
+
+  /** Call after creating an object: it adds more data than its entry has bytes. */
+  objectCreated(): void {
+    if (!this.isNear(0)) this.#context.client.memory.usage.track(OBJECT_BYTES, 0);
   }
 
   /** Waits until the log has space for the changes, which share an entry. Returns those that are refused. */
@@ -132,10 +135,10 @@ export class DataLimit {
   }
 
   #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
-    const { client, compaction } = this.#context;
+    const { client, checkpointer } = this.#context;
     const max = dataBytesMax(client);
-    // The parts of a checkpoint count as untracked until it ends.
-    if (compaction.isWriting) return false;
+    // The parts of another process's checkpoint are untracked, and would cause one measurement after another.
+    if (checkpointer.turns.isElsewhere && bytes > NEAR_SHARE * max) return false;
     return (
       hasBulkRemovals ||
       (untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max)

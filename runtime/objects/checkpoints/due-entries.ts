@@ -4,7 +4,7 @@
  */
 import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';
-import { type Commit, RecordKind, recordBytes, streamOf } from '../records/record.ts';
+import { type Commit, RecordKind, streamOf } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
 
 const KEYS_PER_COMMIT = 128;
@@ -35,7 +35,7 @@ export function* expireDue(client: LogClient, playback: Playback, now: number): 
       yield* playback.playTo(client.tail());
       const hasShrunk = (player.count?.() ?? 0) < count;
       aborts = hasShrunk ? 0 : aborts + 1;
-      if (hasShrunk) client.memory.usage.track(growth, recordBytes(commit));
+      if (hasShrunk) client.memory.usage.track(growth, 0);
     }
   }
   return wasDue;

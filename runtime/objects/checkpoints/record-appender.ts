@@ -157,6 +157,9 @@ export class RecordAppender {
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
     const index = positions.push(-1) - 1;
+    const { memory, space } = this.#client;
+    // Checkpoints and relocated values add no data.
+    if (appends.urgent) memory.usage.track(0, space.footprint(payload.length, streams.length));
     yield* appends.add(payload, streams, EntryKind.OBJECTS, (position) => {
       positions[index] = position;
     });

@@ -19,6 +19,7 @@ import {
 import type { Player } from '../base/player.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
+import type { DataLimit } from '../checkpoints/data-limit.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
@@ -43,6 +44,7 @@ export interface HostingWorld extends ThreadContext {
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
   readonly compaction: Pick<Compaction, 'opened'>;
+  readonly limit: Pick<DataLimit, 'objectCreated'>;
   /** The binding for a new object; `host` gets its view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
@@ -144,6 +146,7 @@ export class HostedObjects {
       // BEFORE the name is taken for good: no name may be taken by a class that cannot be instantiated.
       detachedObject(type, DIRECTORY_ID, name, options);
       entry = await directory.create(name, typeName, keepsReferences(type), commitIn(options));
+      this.#world.limit.objectCreated();
     }
     checkType(name, typeName, entry.type);
     const known = this.byId.get(entry.id);
