@@ -3,7 +3,9 @@ import type { Procedure } from './log/procedure.ts';
 import type { Views } from './objects/views.ts';
 import { checkpointStreams } from './recovery/stream-checkpointer.ts';
 
-/** A checkpoint delays close(), so it is written only if it is small compared with the changes it replaces. */
+/**
+ * A checkpoint delays close(), so it is written only if it is small compared with the changes it replaces.
+ */
 const GARBAGE_PER_COST = 8;
 const GARBAGE_BYTES_MIN = 256 * 1024;
 /** Fewer positions than this are scanned in less time than a sync takes. */

@@ -184,7 +184,8 @@ const RANGES: Record<string, [below: number, above: number]> = {
 opening('refuses wrong options by name, value and range, and starts nothing', async () => {
   const before = resources();
   for (const [name, [below, above]] of Object.entries(RANGES)) {
-    const wrong: unknown[] = [below, above, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53];
+    const wrong: unknown[] = [below, above, -1, 1.5, Number.NaN, 2 ** 53];
+    if (name !== 'logBytes') wrong.push(Number.POSITIVE_INFINITY);
     wrong.push('2', '', true, 2n, {}, [], Symbol('two'), () => 2);
     for (const value of wrong) {
       const error = await failed(open({ [name]: value } as OpenOptions));

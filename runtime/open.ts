@@ -25,8 +25,10 @@ import { DEFAULT_TIMES, type LinkKind } from './log/client-options.ts';
 import { checkDurableEnd, waitForWriteLock } from './log/closing.ts';
 import { Deadline } from './log/deadline.ts';
 import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
+import type { LogClient } from './log/log-client.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
+import type { Procedure } from './log/procedure.ts';
 import type { LogThreadData } from './log-worker.ts';
 import { verifyState } from './objects/checkpoints/state-start.ts';
 import { allocateOrAdvise } from './options/log-allocation.ts';
@@ -171,10 +173,7 @@ export async function openWith<T extends Tango>(
     const { link, watched } = await linked(own, watch, place, leavings);
     supervision.begin(system, link);
     link.client.needsActors = system.begin;
-    // As after a failover: what was read says what the next entries of each stream follow.
-    if (store !== undefined) await link.run(buildSequencer(link.client, new Deadline(link.client)));
-    // BEFORE the first write to the store.
-    if (checked.hasWindow) await link.run(verifyState(link.client));
+    if (store !== undefined) await link.run(continueLog(link.client));
     const shared = { buffers, link: kind, times, compactAt, waitsForDisk, watch };
     const tango = new Type({
       // Other threads may outlive an owner that is a worker, and its lock on the directory.
@@ -208,6 +207,13 @@ export async function openWith<T extends Tango>(
     for (const leave of leavings.reverse()) await leave();
     throw memoryError(error, 'lower entryBytesMax');
   }
+}
+
+/** Prepares a log that begins with earlier contents. Writes nothing to a store. */
+function* continueLog(client: LogClient): Procedure<void> {
+  // As after a failover: what was read says what the next entries of each stream follow.
+  yield* buildSequencer(client, new Deadline(client));
+  if (client.memory.sizes.hasWindow) yield* verifyState(client);
 }
 
 type Leavings = (() => unknown)[];

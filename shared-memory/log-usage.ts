@@ -20,7 +20,10 @@ const LIMIT = 2;
 const DISK_FREE = 3;
 /** The current state of the objects depends on no position below it. */
 const STATE_START = 4;
-/** Sums over the changes whose effect on the data was estimated: see runtime/objects/checkpoints/data-limit.ts. */
+/**
+ * Sums over the changes whose effect on the data was estimated: see
+ * runtime/objects/checkpoints/data-limit.ts.
+ */
 const [TRACKED_GROWTH, TRACKED_BYTES, BULK_REMOVALS] = [5, 6, 7];
 /** The last measurement, minus the sums at that time. */
 const [BASE_DATA, BASE_BYTES, BASE_REMOVALS] = [8, 9, 10];
@@ -149,12 +152,10 @@ export class LogUsage {
     raiseLong(this.#longs, STATE_START, position);
   }
 
-  /** Records a change that takes `bytes` in the log and grows the data by `growth`, which may be -Infinity. */
+  /** Records a change that takes `bytes` in the log and grows the data by `growth`. */
   track(growth: number, bytes: number): void {
     Atomics.add(this.#longs, TRACKED_BYTES, BigInt(bytes));
-    if (Number.isFinite(growth))
-      Atomics.add(this.#longs, TRACKED_GROWTH, BigInt(Math.round(growth)));
-    else this.noteBulkRemoval();
+    Atomics.add(this.#longs, TRACKED_GROWTH, BigInt(Math.round(growth)));
   }
 
   /** A change has freed an unknown amount of data. */

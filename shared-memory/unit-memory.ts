@@ -56,7 +56,9 @@ export function unitSizes(unitBytes: number, footprintMax: number, backpointers 
   return { slotCount, chunkBytes, chunkCount, streamHeaderWords: streamHeaderWords(backpointers) };
 }
 
-/** The sizes of a unit with the same chunks as `sizes` and with `slotCount` slots that can grow to `bytesMax`. */
+/**
+ * The sizes of a unit with the same chunks as `sizes` and with `slotCount` slots that can grow to `bytesMax`.
+ */
 export function growableSizes(sizes: UnitSizes, slotCount: number, bytesMax: number): UnitSizes {
   const chunkCount = Math.min(CHUNKS_MAX, chunksIn(bytesMax, slotCount, sizes.chunkBytes));
   return { ...sizes, slotCount, chunkCount };
@@ -98,8 +100,9 @@ export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
 }
 
 /**
- * One thread's views on a unit. They have a fixed length, because views that track a growable buffer are about
- * twenty times slower. `words` and `bytes` are replaced when this thread leases or locates beyond their end.
+ * One thread's views on a unit. They have a fixed length, because views that track a growable buffer are
+ * about twenty times slower. `words` and `bytes` are replaced when this thread leases or locates beyond their
+ * end.
  */
 export class UnitMemory {
   readonly slots: Slots;

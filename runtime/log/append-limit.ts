@@ -2,6 +2,7 @@
 import { TangoError } from '../../actors/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
+import { describeSizes } from './log-space.ts';
 import { Look } from './look.ts';
 
 /** The share of the limit, and of the positions, that these entries may fill. The rest is for objects. */
@@ -28,7 +29,7 @@ export class AppendLimit {
     const [max, used] = [this.#bytesMax(), this.#used()];
     const sizes =
       used + bytes > max
-        ? `needed=${bytes}, free=${Math.max(0, max - used)}, used=${used}, max=${max}`
+        ? `${describeSizes(bytes, used, max)}, which is 15/16 of it`
         : `positions=${this.#client.tail() - this.#start}, max=${this.#positionsMax()}`;
     const text = `the log has reached its limit, ${space.describeLimit()}: ${sizes}`;
     return new TangoError('ERR_LOG_FULL', `${text}; trim the log, or ${space.adviceOnLimit()}`);
@@ -55,7 +56,10 @@ export class AppendLimit {
     return Math.ceil(this.#client.space.positionsMax * APPEND_SHARE);
   }
 
-  /** Positions at the start of the log that `log.trim` has removed do not count. Returns whether there are any. */
+  /**
+   * Positions at the start of the log that `log.trim` has removed do not count. Returns whether there are
+   * any.
+   */
   #skipTrimmed(): boolean {
     const [look, before, tail] = [new Look(this.#client), this.#start, this.#client.tail()];
     try {

@@ -321,7 +321,9 @@ export function* trimPrefix(
   client.counters.trims++;
 }
 
-/** Frees the memory of the positions below `position`. AFTER the trim mark or the window mark has reached it. */
+/**
+ * Frees the memory of the positions below `position`. AFTER the trim mark or the window mark has reached it.
+ */
 export function* dropFromUnits(client: LogAccess, position: Position): Procedure<void> {
   const trim = { client, position, deadline: new Deadline(client) };
   while (!(yield* trimUnits(trim)));

@@ -19,6 +19,12 @@ interface SpaceClient {
   readonly map: ProjectionMap;
 }
 
+/** The numbers in a message about a limit. `used` and `free` add up to `max`, unless `used` exceeds it. */
+export function describeSizes(needed: number, used: number, max: number): string {
+  const [whole, most] = [Math.floor(used), Math.max(0, Math.floor(max))];
+  return `needed=${Math.ceil(needed)}, free=${Math.max(0, most - whole)}, used=${whole}, max=${most}`;
+}
+
 /** All sizes are sums over the chains, and count one replica. */
 export class LogSpace {
   /** The bytes of this thread's appends that have begun and not ended. */
@@ -119,6 +125,12 @@ export class LogSpace {
     if (used < all * COUNTED_SHARE) return all - used;
     const fewest = Math.min(...map.units().map((unit) => memory.unit(unit).chunks.freeCount()));
     return fewest * chunkBytes * this.chains;
+  }
+
+  /** Whether storage units have yet to free the memory of trimmed positions. */
+  isReclaiming(): boolean {
+    const { memory, map } = this.#client;
+    return map.units().some((unit) => memory.unit(unit).slots.owesReclaim);
   }
 
   /** The bytes that the disk does not have yet. */

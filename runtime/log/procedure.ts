@@ -59,7 +59,10 @@ export function* pause(pauseMs: number): Procedure<void> {
   yield { pauseMs };
 }
 
-/** Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns its result; undefined if abandoned. */
+/**
+ * Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns its result; undefined if
+ * abandoned.
+ */
 export function* unlessCancelled<T>(
   procedure: Procedure<T>,
   isCancelled: () => boolean,

@@ -40,13 +40,14 @@ export interface OpenOptions {
   /**
    * Limits the size of the log, for each chain of storage units: 64 KiB … 2 GiB, or Infinity. By default only
    * the disk limits a store, and a log in memory grows up to 2 GiB. The data of all objects may take 45 % of
-   * the limit. Beyond that, a change that adds data is refused with ERR_LOG_FULL; deletions always go through.
+   * the limit. Beyond that, a change that adds data is refused with ERR_LOG_FULL; deletions always go
+   * through.
    */
   readonly logBytes?: number | undefined;
   /**
-   * How many bytes of changes the log keeps for `at()`, feeds and `log.read`: 0 or more, or Infinity. Default:
-   * 112 MiB, or 7/16 of `logBytes`. If you set it, the log also keeps what open feeds and snapshots need.
-   * History gives way when the log reaches its limit or the disk fills up. Needs `compaction`.
+   * How many bytes of changes the log keeps for `at()`, feeds and `log.read`: 0 or more, or Infinity.
+   * Default: 112 MiB, or 7/16 of `logBytes`. If you set it, the log also keeps what open feeds and snapshots
+   * need. History gives way when the log reaches its limit or the disk fills up. Needs `compaction`.
    */
   readonly historyBytes?: number | undefined;
   /** Bytes of the largest payload, 1 … 64 MiB; default 64 KiB. */
@@ -65,8 +66,8 @@ export interface OpenOptions {
   readonly backpointers?: number | undefined;
   /**
    * Whether the log writes checkpoints and trims itself; default true. With false, `checkpoint` and `forget`
-   * are up to you. Entries of `log.append` are trimmed with the rest, and a log without objects is left alone.
-   * `trigger`, above 0 and below 1, sets the default of `historyBytes` as a share of `logBytes` (or of
+   * are up to you. Entries of `log.append` are trimmed with the rest, and a log without objects is left
+   * alone. `trigger`, above 0 and below 1, sets the default of `historyBytes` as a share of `logBytes` (or of
    * 256 MiB), between 1/4 and 7/16.
    */
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;

@@ -97,7 +97,16 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
     code: 'ERR_CORRUPT',
     prepare() {
       const bytes = readFileSync(join(directory, 'log'));
-      bytes[bytes.indexOf('xxxxxxxx')] ^= 1;
+      // Damages the checkpoints as well as the history before them, but not the end of the file.
+      const value = 'x'.repeat(10_000);
+      const last = bytes.lastIndexOf(value) - bytes.length / 8;
+      for (
+        let at = bytes.indexOf(value);
+        at >= 0 && at < last;
+        at = bytes.indexOf(value, at + value.length)
+      ) {
+        bytes[at] ^= 1;
+      }
       writeFileSync(join(directory, 'log'), bytes);
     },
     open: openWith,

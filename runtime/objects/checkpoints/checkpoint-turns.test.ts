@@ -21,18 +21,17 @@ interface World {
   /** With what each of them says of its threads. */
   readonly live: (processes: ReadonlyMap<number, Survivors | undefined>) => void;
   ms: number;
-  trimMark: number;
 }
 
 function world(): World {
   const processes = new ProcessTable(allocateProcessTable());
   processes.setLiving(new Map([1, 2, 3].map((process) => [process, undefined])));
-  const state = { ms: 0, trimMark: 0 };
+  const state = { ms: 0 };
   const client = {
     incarnation: OWN,
     times: { sessionTimeoutMs: SESSION_MS },
     context: { now: () => state.ms },
-    memory: { processes, sequencer: { trimMark: () => state.trimMark } },
+    memory: { processes },
   } as unknown as LogClient;
   const live = (all: ReadonlyMap<number, Survivors | undefined>): void => processes.setLiving(all);
   const made = new CheckpointTurns(client, new RecordAppender(client));
@@ -74,14 +73,12 @@ turns('a turn ends with its thread, and with its process', () => {
   assert.not(all.turns.isElsewhere);
 });
 
-turns('a turn ends when the log is trimmed after its checkpoint', () => {
+turns('a turn ends with its own checkpoint', () => {
   const all = world();
   all.turns.marked(OTHER, 10);
-  all.trimMark = 5;
+  all.turns.checkpointed(5);
   assert.ok(all.turns.isElsewhere);
   all.turns.checkpointed(11);
-  assert.ok(all.turns.isElsewhere);
-  all.trimMark = 11;
   assert.not(all.turns.isElsewhere);
 });
 

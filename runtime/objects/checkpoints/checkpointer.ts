@@ -138,8 +138,8 @@ export class Checkpointer {
   }
 
   /**
-   * Writes a checkpoint unless there is one that covers everything below `position`. What views keep in the log
-   * stays there, and no other checkpoint is waited for.
+   * Writes a checkpoint unless there is one that covers everything below `position`. What views keep in the
+   * log stays there, and no other checkpoint is waited for.
    */
   *cover(position: Position): Procedure<void> {
     // A thread that is far behind itself would take as long as the other threads save.

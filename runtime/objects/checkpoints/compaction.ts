@@ -4,8 +4,8 @@
  *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB
  *   trim         up to the newest checkpoint that leaves `historyBytes` of changes (history-trimmer.ts)
  *
- * Both happen earlier if the log nears its limit or the disk fills up: history gives way first. A checkpoint is
- * exempt from the limit, so changes never compete with it for space. They only wait for it if they have
+ * Both happen earlier if the log nears its limit or the disk fills up: history gives way first. A checkpoint
+ * is exempt from the limit, so changes never compete with it for space. They only wait for it if they have
  * outrun it.
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
@@ -13,6 +13,7 @@ import { TangoError } from '../../../actors/tango-error.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import {
+  describeSizes,
   type Position,
   type Procedure,
   pause,
@@ -28,7 +29,9 @@ import { LogGarbage } from './log-garbage.ts';
 import type { CheckpointWorld } from './state-encoder.ts';
 import { WriterWatch } from './writer-watch.ts';
 
-/** Checkpoints then add at most half to the bytes written, and a restart reads at most three times the data. */
+/**
+ * Checkpoints then add at most half to the bytes written, and a restart reads at most three times the data.
+ */
 const GARBAGE_PER_COST = 2;
 const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
 /** The same as a share of a small capacity. */
@@ -60,7 +63,9 @@ export class Compaction {
   readonly #garbage: LogGarbage;
   readonly #writer: WriterWatch;
   #isRunning = false;
-  /** The log's total bytes at which the history is trimmed next, and before which no checkpoint is retried. */
+  /**
+   * The log's total bytes at which the history is trimmed next, and before which no checkpoint is retried.
+   */
   #trimAt = 0;
   #retryAt = 0;
   /** The tail when a waiting change last made this thread compact. */
@@ -192,32 +197,24 @@ export class Compaction {
     const { sequencer } = client.memory;
     let endMs = client.context.now() + HELD_MS_MAX;
     // If the disk refuses writes, the append reports that.
-    while (this.lacksSpace(bytes) && sequencer.refused() === 0) {
+    for (; this.lacksSpace(bytes) && sequencer.refused() === 0; yield* pause(WAIT_MS)) {
       if (!this.isOn) return false;
       const trimMark = sequencer.trimMark();
       yield* this.#runUnlessRefused();
-      if (!this.lacksSpace(bytes)) break;
-      const isProgressing = this.#isRunning || this.isWriting || sequencer.trimMark() !== trimMark;
-      if (isProgressing) endMs = client.context.now() + HELD_MS_MAX;
-      else if (!this.lacksSpace(bytes, OVERSHOOT)) break;
-      else {
-        const hold = lowestHold();
-        const isHeld =
-          hold < client.tail() &&
-          this.#garbage.bytes() + client.space.used() - client.space.used(this.#garbage.start) >=
-            this.#garbageMin();
-        // The change may be the commit that ends the hold.
-        if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
-        const isReclaiming = client.map
-          .units()
-          .some((unit) => client.memory.unit(unit).slots.owesReclaim);
-        if (!isReclaiming && (!isHeld || hold === this.#stuckHold)) return false;
-        if (client.context.now() >= endMs) {
-          this.#stuckHold = hold;
-          return false;
-        }
+      if (!this.lacksSpace(bytes)) return true;
+      if (this.#isRunning || this.isWriting || sequencer.trimMark() !== trimMark) {
+        endMs = client.context.now() + HELD_MS_MAX;
+        continue;
       }
-      yield* pause(WAIT_MS);
+      if (!this.lacksSpace(bytes, OVERSHOOT)) return true;
+      const hold = lowestHold();
+      const isHeld = client.space.used(hold) >= this.#garbageMin();
+      // The change may be the commit that ends the hold.
+      if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
+      const mayEnd = client.space.isReclaiming() || (isHeld && hold !== this.#stuckHold);
+      if (mayEnd && client.context.now() < endMs) continue;
+      this.#stuckHold = hold;
+      return false;
     }
     return true;
   }
@@ -225,15 +222,12 @@ export class Compaction {
   /** The error for a change of `bytes` for which makeSpace() has found no space. */
   spaceError(bytes: number): TangoError {
     const { space } = this.#context.client;
-    const used = Math.floor(space.used());
-    const reserved = this.isOn ? Math.ceil(this.#garbage.costMax()) : 0;
-    const max = Math.floor(Math.min(space.limit, used + space.free() - reserved));
-    const sizes = `needed=${Math.ceil(bytes)}, free=${Math.max(0, max - used)}, used=${used}, max=${max}`;
+    const used = space.used();
+    const reserved = this.isOn ? this.#garbage.costMax() : 0;
+    const sizes = describeSizes(bytes, used, Math.min(space.limit, used + space.free() - reserved));
     if (space.isBoundByDisk()) {
-      return new TangoError(
-        'ERR_DISK_FULL',
-        `the disk is too full for the change and the next checkpoint: ${sizes}; delete something, or free disk space`,
-      );
+      const text = `the disk is too full for the change and the next checkpoint: ${sizes}`;
+      return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
     const cause = this.isOn
       ? 'end the transaction or backup that holds it'

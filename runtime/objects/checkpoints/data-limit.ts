@@ -1,17 +1,17 @@
 /**
- * The limit on the data of all objects: a share of `logBytes`, or of what the disk can hold. It is a policy, so
- * an estimate is enough, and a change that frees data is never refused.
+ * The limit on the data of all objects: a share of `logBytes`, or of what the disk can hold. It is a policy,
+ * so an estimate is enough, and a change that frees data is never refused.
  *
  * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth, and
- * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The data
- * is measured again only when too much was appended without being tracked, or before a doubtful refusal.
+ * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The
+ * data is measured again only when too much was appended without being tracked, or before a doubtful refusal.
  */
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import type { LogClient, Procedure } from '../records/log.ts';
+import { describeSizes, type LogClient, type Procedure } from '../records/log.ts';
 import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { Compaction } from './compaction.ts';
@@ -47,7 +47,10 @@ export function dataBytesMax({ space }: LogClient): number {
 
 export class DataLimit {
   readonly #context: LimitContext;
-  /** Of this thread's last measurement: the earliest deadline in unopened maps, when another may start, the tail. */
+  /**
+   * Of this thread's last measurement: the earliest deadline in unopened maps, when another may start, the
+   * tail.
+   */
   #nextDeadline = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
   #tail = -1;
@@ -134,6 +137,7 @@ export class DataLimit {
     return hasExpired || hasMeasured || hasExpiredSince;
   }
 
+  /** For changes that seem to fit. After a bulk removal, a measurement may reopen the fast path. */
   #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
     const { client, checkpointer } = this.#context;
     const max = dataBytesMax(client);
@@ -145,6 +149,7 @@ export class DataLimit {
     );
   }
 
+  /** For changes that would be refused. */
   #mayBeTooHigh({ hasBulkRemovals, bytesSinceMeasured }: DataEstimate): boolean {
     const { client, now } = this.#context;
     if (hasBulkRemovals) return true;
@@ -171,13 +176,12 @@ export class DataLimit {
 
   #limitError(needed: number, used: number, max: number): TangoError {
     const { space } = this.#context.client;
-    const sizes = `needed=${Math.ceil(needed)}, free=${Math.max(0, max - Math.floor(used))}, used=${Math.floor(used)}, max=${max}`;
-    const share = `${100 * DATA_SHARE} %`;
+    const sizes = `${describeSizes(needed, used, max)}, which is ${100 * DATA_SHARE} % of`;
     if (space.isBoundByDisk()) {
-      const text = `the disk is too full for more data: ${sizes}, which is ${share} of the space that the store can get`;
+      const text = `the disk is too full for more data: ${sizes} the space that the store can get`;
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
-    const text = `the objects have reached their limit: ${sizes}, which is ${share} of ${space.describeLimit()}`;
+    const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
     return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
   }
 

@@ -1,6 +1,7 @@
 /**
- * Expires the entries of maps that are due, so that they do not count against the limit. The usual sweep waits
- * behind the thread's other changes, one of which is waiting for this, so the commits are appended directly.
+ * Expires the entries of maps that are due, so that they do not count against the limit. The usual sweep
+ * waits behind the thread's other changes, one of which is waiting for this, so the commits are appended
+ * directly.
  */
 import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';

@@ -41,26 +41,44 @@ export class HistoryTrimmer {
    */
   *trim(isTooLong: (from: Position) => boolean): Procedure<void> {
     const { client, lowestHold } = this.#world;
-    const { space } = client;
     const trimMark = client.memory.sequencer.trimMark();
-    if (space.used() < this.#historyBytes && !isTooLong(trimMark)) return;
-    const [table, pin] = [yield* this.#table(), this.lowestPin()];
-    let [history, after] = [0, 0];
-    let chosen: PlacedVerdicts | undefined;
-    for (let one = table.furthest(Infinity); ; one = table.furthest(one.covered - 1)) {
-      if (one === undefined || one.limit < trimMark) {
-        if (!isTooLong(trimMark)) return;
-        break;
-      }
-      if (chosen !== undefined && isTooLong(one.limit)) break;
-      chosen = one;
+    const isForced = isTooLong(trimMark);
+    if (client.space.used() < this.#historyBytes && !isForced) return;
+    const { needed, isComplete } = this.#neededForHistory(yield* this.#table(), trimMark);
+    if (!isComplete && !isForced) return;
+    for (const [i, checkpoint] of needed.entries()) {
+      const isNewest = i === needed.length - 1;
+      if (!isNewest && isTooLong(checkpoint.limit)) continue;
+      if (Math.min(checkpoint.limit, lowestHold()) <= trimMark && !isForced) return;
+      const replaced = yield* this.#replacedBy(checkpoint);
+      if (isNewest || !isTooLong(replaced)) return yield* this.#trimTo(replaced);
+    }
+  }
+
+  /**
+   * The checkpoints within the history, oldest first, and whether the history is complete from the first on.
+   */
+  #neededForHistory(
+    table: CheckpointTable,
+    trimMark: Position,
+  ): { needed: PlacedVerdicts[]; isComplete: boolean } {
+    const { space } = this.#world.client;
+    const pin = this.lowestPin();
+    const needed: PlacedVerdicts[] = [];
+    let [history, after, isComplete] = [0, 0, false];
+    let one = table.furthest(Number.POSITIVE_INFINITY);
+    for (
+      ;
+      one !== undefined && one.limit >= trimMark && !isComplete;
+      one = table.furthest(one.covered - 1)
+    ) {
+      needed.push(one);
       // The bytes between a checkpoint's mark and its record are mostly its own, and are no history.
       history += Math.max(0, space.used(one.position) - after);
       after = space.used(one.covered);
-      if (history >= this.#historyBytes && one.covered <= pin) break;
+      isComplete = history >= this.#historyBytes && one.covered <= pin;
     }
-    if (chosen === undefined || Math.min(chosen.limit, lowestHold()) <= trimMark) return;
-    yield* this.#trimTo(yield* this.#replacedBy(chosen));
+    return { needed: needed.reverse(), isComplete };
   }
 
   /** Trims below `position`, as far as no object and no transaction under way needs what is there. */

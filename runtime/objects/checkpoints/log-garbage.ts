@@ -66,9 +66,9 @@ export class LogGarbage {
     for (const [object, bytes] of this.#sizes) {
       const [player, count] = [playback.players.get(object), this.#counts.get(object)];
       const isDropped = player === undefined && directory.objectOf(object) === undefined;
-      const share = isDropped ? 0 : Math.min(1, (player?.count?.() ?? Infinity) / (count ?? 1));
+      const share = count === undefined ? 1 : Math.min(1, (player?.count?.() ?? count) / count);
       before += bytes;
-      now += bytes * (count === undefined && !isDropped ? 1 : share);
+      now += isDropped ? 0 : bytes * share;
     }
     this.#remaining = before === 0 ? 1 : now / before;
   }

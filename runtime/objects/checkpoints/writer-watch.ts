@@ -1,8 +1,13 @@
-/** Notices that the thread that writes a checkpoint has stopped, for example because its event loop is blocked. */
+/**
+ * Notices that the thread that writes a checkpoint has stopped, for example because its event loop is
+ * blocked.
+ */
 import { Right } from '../../../shared-memory/view-table.ts';
 import type { LogClient } from '../records/log.ts';
 
-/** How long the writer may show no heartbeat, and longer for a large state: one may be encoded in one step. */
+/**
+ * How long the writer may show no heartbeat, and longer for a large state: one may be encoded in one step.
+ */
 const SILENT_MS = 200;
 const BYTES_PER_MS = 20_000;
 

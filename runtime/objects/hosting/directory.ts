@@ -25,6 +25,9 @@ import { ON_TRIAL } from '../records/log-reference.ts';
 import { nextIn, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
+/** About the size of a new object's state. */
+const EMPTY_STATE_BYTES = 16;
+
 export interface DirectoryEntry {
   readonly id: ObjectId;
   readonly type: string;
@@ -149,7 +152,7 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     const { name, ...fields } = operation;
     if (this.entries.has(name)) return 0;
     const entry = { id: FIRST_OBJECT_ID + this.#streams, since: TYPICAL_POSITION, ...fields };
-    return elementSize([name, entry]) + OBJECT_BYTES;
+    return elementSize([name, entry]) + OBJECT_BYTES + EMPTY_STATE_BYTES;
   }
 
   protected checkpoint(): State {

@@ -71,8 +71,8 @@ function foundOf(client: LogClient): Found {
 }
 
 /**
- * The checkpoints that a reader of `position` and what follows needs. Unless that lies in the history, they are
- * those that would be left if the history were trimmed: it may be large, on disk, and even damaged.
+ * The checkpoints that a reader of `position` and what follows needs. Unless that lies in the history, they
+ * are those that would be left if the history were trimmed: it may be large, on disk, and even damaged.
  */
 export function* checkpointsInLog(
   client: LogClient,

@@ -19,6 +19,7 @@ export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/kept.t
 export { Line } from '../../log/line.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
+export { describeSizes } from '../../log/log-space.ts';
 export { Look } from '../../log/look.ts';
 export type { MailboxLink } from '../../log/mailbox-link.ts';
 export type { OpenGate } from '../../log/open-gate.ts';
