@@ -328,13 +328,13 @@ class Swelling extends TangoObject<number> {
   }
 }
 
-inLongRun(bounded)('a state that no checkpoint has room for can be made smaller', async () => {
+inLongRun(bounded)('a state beyond the limit can be checkpointed, and made smaller', async () => {
   const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
   const swelling = await tango.object(Swelling, 's');
   const map: Values = await tango.map('m');
   await swelling.grow(2 * MIB);
   assert.ok((await refused(map, 350, 5, 3000)) > 0);
-  assert.is(await codeOf(() => tango.checkpoint()), 'ERR_LOG_FULL');
+  assert.is(await codeOf(() => tango.checkpoint()), 'none');
   assert.is(await codeOf(() => swelling.grow(3 * MIB)), 'ERR_LOG_FULL');
   assert.is(swelling.bytes, 2 * MIB);
   await swelling.grow(0);
@@ -396,7 +396,7 @@ inLongRun(bounded)(
 );
 
 inLongRun(bounded)(
-  'while a snapshot keeps the log from being trimmed, few changes look into that',
+  'while a snapshot keeps the log from being trimmed, no checkpoint is attempted',
   async () => {
     const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
     const other = await logs.attach(one);
@@ -414,13 +414,14 @@ inLongRun(bounded)(
     try {
       other.transactSync(() => {
         assert.is(counter.value, 0);
-        // A trim is due, and there is still room for a checkpoint.
         for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
       });
     } finally {
       Checkpointer.prototype.tryWrite = tryWrite;
     }
-    assert.ok(tries > 0 && tries < 100, `tries: ${tries}`);
+    assert.is(tries, 0);
+    for (let i = 0; i < 1000; i++) await map.set(i % 10, 'x'.repeat(200));
+    await until('a checkpoint', () => one.stats().all.checkpoints > 0);
   },
 );
 

@@ -185,7 +185,7 @@ following('a thread that has closed the log writes no checkpoint for others', as
 });
 
 inLongRun(following)(
-  'after much that was written, a thread that rests on disk leaves little to play',
+  'after much that was written, a thread on disk leaves little to play',
   async () => {
     const one = await logs.openKept('later');
     const other = await logs.attach(one);
@@ -242,27 +242,24 @@ following('a thread that never rests shows what it does', async () => {
 /** Many times the longest rest between two looks. */
 const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
 
-inLongRun(following)(
-  'on disk a thread that never rests writes one for the next start',
-  async () => {
-    const map = await (await logs.openKept('later', { logBytes: 64 * MIB })).map('m');
-    const setting = (count: number) => () => {
-      for (let i = 0; i < count; i++) map.setSync('x', i);
-    };
-    assert.is(await checkpointsOf(setting(3 * MANY)), 0);
-    assert.is(await checkpointsOf(setting(MANY)), 1);
-  },
-);
-
-following('in memory no checkpoint is written while no thread joins', async () => {
-  const one = await logs.openWithThreads({ directory: undefined, durability: undefined });
-  const map = await one.map('m');
-  const taken = await checkpointsOf(async () => {
-    for (let i = 0; i < MANY; i++) map.setSync('x', i);
-    await sometime();
-  });
-  assert.is(taken, 0);
-});
+for (const where of ['in memory', 'on disk']) {
+  following(
+    `${where}, a checkpoint is written after 4 MiB of changes, and not before`,
+    async () => {
+      const options = { logBytes: Infinity, entryBytesMax: 2 ** 16 };
+      const one = await (where === 'on disk'
+        ? logs.openKept('later', options)
+        : logs.openWithThreads({ ...options, directory: undefined, durability: undefined }));
+      const map = await one.map('m');
+      const setting = (mebibytes: number) => async () => {
+        for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));
+        await sometime();
+      };
+      assert.is(await checkpointsOf(setting(3)), 0);
+      assert.is(await checkpointsOf(setting(2)), 1);
+    },
+  );
+}
 
 inLongRun(following)(
   'a thread whose log was closed by its owner does not look any more',
