@@ -63,6 +63,9 @@ const WINDOW = 13;
 export const BATCH_HEADER_BYTES = 56;
 /** Of positions without entries that follow each other. */
 export const RUN_BYTES = 8;
+/** Places that are this far apart seed a header's checksum alike. */
+export const PLACE_PERIOD = 2 ** 32 * LONG_BYTES;
+const CRC32_POLYNOMIAL = 0xedb8_8320;
 const HAS_NO_TRIMS = 1 << 30;
 const IS_RUN = 0x8000_0000 | 0;
 
@@ -190,7 +193,7 @@ export class BatchWriter {
 
 /** Finds batches in bytes that start on 8, such as those of a whole segment. */
 export class BatchReader {
-  /** Where in the file the bytes are from. */
+  /** Where in the file the bytes were first written: a moved segment keeps its checksums. */
   place = 0;
   readonly #store: number;
   readonly #bytes: Uint8Array;
@@ -226,6 +229,18 @@ export class BatchReader {
       window: words[base + WINDOW] & ~HAS_NO_TRIMS,
       hasNoTrims: (words[base + WINDOW] & HAS_NO_TRIMS) !== 0,
     };
+  }
+
+  /**
+   * The place for which the header at `at` has a correct checksum, modulo PLACE_PERIOD, and the number of
+   * segments that it states. There is such a place for any bytes, so the caller has to check it.
+   */
+  claimedOriginAt(at: number): { place: number; segments: number } | undefined {
+    if (this.#claimedAt(at, Number.POSITIVE_INFINITY) === 0) return undefined;
+    const base = at / WORD_BYTES;
+    const header = this.#bytes.subarray(at + WORD_BYTES, at + BATCH_HEADER_BYTES);
+    const seed = crc32Seed(header, this.#words[base + CHECKSUM]);
+    return { place: ((seed ^ this.#store) >>> 0) * LONG_BYTES, segments: this.#words[base + SEGMENTS] };
   }
 
   wholeAt(at: number): FoundBatch | undefined {
@@ -345,6 +360,16 @@ export interface RecordTaker {
 function headerChecksum(batch: Uint8Array, store: number, place: number): number {
   const header = batch.subarray(WORD_BYTES, BATCH_HEADER_BYTES);
   return crc32(header, (store ^ (place / LONG_BYTES)) >>> 0) | 0;
+}
+
+/** Runs CRC-32 backwards: returns the seed for which `crc32(bytes, seed)` is `checksum`. */
+function crc32Seed(bytes: Uint8Array, checksum: number): number {
+  let state = ~checksum;
+  for (let i = bytes.length - 1; i >= 0; i--) {
+    for (let bit = 0; bit < 8; bit++) state = state < 0 ? ((state ^ CRC32_POLYNOMIAL) << 1) | 1 : state << 1;
+    state ^= bytes[i];
+  }
+  return ~state;
 }
 
 function recordsChecksum(batch: Uint8Array): number {

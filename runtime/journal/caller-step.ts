@@ -74,7 +74,11 @@ export class CallerStep implements OwnStep {
       client.exit();
     }
     if (batches.batch.positions === 0 || batches.batch.bytes > writer.left) return;
+    const { usage } = client.memory;
+    const { bytes } = batches.batch;
     step.write();
+    // Only the journal knows which segments are free. It corrects this at its next step.
+    usage.setDiskFree(usage.diskFree() - bytes);
     step.tell();
     step.handOver();
   }
@@ -84,12 +88,10 @@ export class CallerStep implements OwnStep {
     const { journalPen } = this.#client.memory;
     const { index, count } = journalPen.segment;
     const known = this.#step;
-    if (known?.writer.segments.index === index && known.writer.segments.count >= count)
+    if (known?.writer.segments.index === index && known.writer.segments.count === count)
       return known;
-    const writer = new JournalWriter(file, shape, {
-      ...journalPen.end,
-      segments: [{ index, first: 0 }],
-    });
+    const end = { ...journalPen.end, segments: [{ index, first: 0 }] };
+    const writer = new JournalWriter(file, shape, end, count);
     const batches = known?.batches ?? new LogBatches(this.#client, shape.segmentBytes);
     this.#step = new JournalStep(this.#client, writer, batches, this.#isInPlace);
     return this.#step;

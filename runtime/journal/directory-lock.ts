@@ -15,6 +15,7 @@ import { setTimeout } from '../../shared-memory/real-time.ts';
 import { type DirectoryUse, lockedBy, readHolder, thisThread } from './directory-holder.ts';
 import { type FileIdentity, leadsTo } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
+import { isFull } from './journal-folder.ts';
 import { STORE_NAME } from './store-file.ts';
 import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
 
@@ -122,12 +123,21 @@ async function take(directory: string, use: DirectoryUse, quietMs: number): Prom
     // The holder's lock file was deleted, or the holder is releasing the directory right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedBy({}, directory);
     ftruncateSync(file.fd);
-    writeFileSync(file.fd, JSON.stringify(thisThread(use)));
+    writeHolder(file, use);
     return lock;
   } catch (error) {
     if (isOwn) await lock.release();
     else await unlock(file);
     throw error;
+  }
+}
+
+/** The name only improves the messages of other processes, so a full disk does not refuse the lock. */
+function writeHolder(file: FileHandle, use: DirectoryUse): void {
+  try {
+    writeFileSync(file.fd, JSON.stringify(thisThread(use)));
+  } catch (error) {
+    if (!isFull(error as Error)) throw error;
   }
 }
 

@@ -12,7 +12,7 @@ export interface FileIdentity {
 }
 
 type Call = 'close' | 'fdatasync' | 'fstat' | 'fsync' | 'open' | 'read' | 'rename' | 'unlink';
-export type SystemCalls = Pick<typeof fs, `${Call | 'write'}Sync`>;
+export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>;
 
 /** Node refuses to read or write 2 GiB at once. */
 const CALL_BYTES_MAX = 2 ** 30;
@@ -64,7 +64,7 @@ export class DiskFolder implements JournalFolder {
   }
 
   #open(name: string, flags: string): JournalFile {
-    return new DiskFile(this.#system.openSync(join(this.#path, name), flags), this.#system);
+    return new DiskFile(this.#system.openSync(join(this.#path, name), flags), this.#system, this.#path);
   }
 }
 
@@ -73,8 +73,12 @@ class DiskFile implements JournalFile {
   #descriptor: number;
   #link: string | undefined;
   readonly #system: SystemCalls;
+  readonly #directory: string | undefined;
+  /** RLIMIT_FSIZE when it was last read. */
+  #sizeLimit = 0;
 
-  constructor(descriptor: number, system: SystemCalls) {
+  constructor(descriptor: number, system: SystemCalls, directory?: string) {
+    this.#directory = directory;
     this.#descriptor = descriptor;
     this.#system = system;
   }
@@ -108,6 +112,19 @@ class DiskFile implements JournalFile {
 
   sync(): void {
     this.#system.fdatasyncSync(this.#descriptor);
+  }
+
+  truncate(size: number): void {
+    assertPlace(size);
+    this.#system.ftruncateSync(this.#descriptor, size);
+  }
+
+  /** Makes no stat of the file: see placeCheck(). */
+  growthMax(size: number): number {
+    // A limit may be raised while the process runs.
+    if (Number.isFinite(this.#sizeLimit)) this.#sizeLimit = fileSizeLimit();
+    const available = this.#directory === undefined ? Infinity : availableBytes(this.#directory);
+    return Math.max(0, Math.min(available, this.#sizeLimit - size));
   }
 
   close(): void {
@@ -165,6 +182,27 @@ export function sharedDiskFile(descriptor: () => number): ReadableFile {
     size: () => checked(() => file.size()),
     read: (bytes, at) => checked(() => file.read(bytes, at)),
   };
+}
+
+/** The free bytes of the directory's file system; Infinity: unknown. */
+function availableBytes(directory: string): number {
+  try {
+    const { blocks, bavail, bsize } = fs.statfsSync(directory);
+    // Some virtual file systems report no size at all.
+    return blocks > 0 ? bavail * bsize : Infinity;
+  } catch {
+    return Infinity;
+  }
+}
+
+/** The largest file that this process may write (`ulimit -f`); Infinity: no limit, or not Linux. */
+function fileSizeLimit(): number {
+  try {
+    const limits = fs.readFileSync('/proc/self/limits', 'latin1');
+    return Number(/^Max file size +(\d+)/m.exec(limits)?.[1] ?? Infinity);
+  } catch {
+    return Infinity;
+  }
 }
 
 /** Node takes any other number for "where the last call on this descriptor ended". */

@@ -18,7 +18,7 @@ import {
   UNIT_HEADER_BYTES,
 } from '../../shared-memory/slots-layout.ts';
 import { countOf } from '../objects/values/count-of.ts';
-import { Absent, BATCH_HEADER_BYTES, BatchReader, type RecordTaker } from './batch.ts';
+import { Absent, BatchReader, type RecordTaker } from './batch.ts';
 import { sharedDiskFile } from './disk-folder.ts';
 import type { ReadableFile } from './journal-folder.ts';
 import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
@@ -87,13 +87,19 @@ export class FileReader implements EntryFile {
 
   verify(position: number): number {
     let next = position;
+    let suspected: number | undefined;
     const verifies = (): boolean => {
       const page = this.#pageOf(position);
       const segment = [...this.#indexed].at(-1);
       if (page?.checksum === undefined || segment === undefined) return false;
       segment.pageOf(this.#memory.sequencer.windowMark() - 1, this.#batches);
       const damaged = segment.firstDamaged(position);
-      if (damaged !== undefined) throw this.#damaged(damaged);
+      if (damaged !== undefined) {
+        if (damaged === suspected) throw this.#damaged(damaged);
+        // The segment may have been moved while it was read.
+        suspected = damaged;
+        return false;
+      }
       next = segment.end;
       return true;
     };
@@ -127,14 +133,15 @@ export class FileReader implements EntryFile {
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
     this.#batches.invalidate();
+    // Downwards, as segments move. Of two copies, the lower one is then listed last, and is the one to be read.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
       const batch = segment
         ? undefined
-        : this.#batches.headerAt(placeOf(index, segmentBytes), BATCH_HEADER_BYTES);
+        : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
       if (segment) segments.push(segment);
       else if (batch && batch.first < durable)
-        segments.push(new SegmentIndex(index, batch, segmentBytes));
+        segments.push(new SegmentIndex(index, batch, segmentBytes, this.#batches.displacement));
     }
     this.#segments = segments.sort((a, b) => a.number - b.number);
     this.#listedTo = durable;

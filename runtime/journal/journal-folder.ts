@@ -8,7 +8,11 @@ export interface JournalFile {
   write(bytes: Uint8Array, at: number): number;
   /** What was written before the call is on the disk, and the size of the file, once it returns. */
   sync(): void;
+  /** Cuts the file to `size` bytes. That is durable after the next sync. */
+  truncate(size: number): void;
   close(): void;
+  /** By how many bytes the file could grow from `size`. Infinity, or no such method: unknown. */
+  growthMax?(size: number): number;
   /** The system's descriptor, which every thread can read from; undefined: there is none. */
   readonly descriptor?: number;
   /** Where the system says that the open file is now; undefined: it does not say. */

@@ -19,7 +19,7 @@ import {
 } from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
-import { placeOf, SEGMENTS_MIN, type Segment, segmentsIn } from './segments.ts';
+import { displacementOf, placeOf, SEGMENTS_MIN, type Segment, segmentsIn } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** What is in a file, and how a journal goes on there. */
@@ -42,6 +42,8 @@ export interface JournalTaker extends RecordTaker {
 
 interface Found extends Segment {
   readonly number: number;
+  /** See displacementOf(). */
+  readonly displacement: number;
 }
 
 interface Last {
@@ -80,11 +82,15 @@ export class JournalReader {
   look(taker?: JournalTaker): JournalContents {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
-    const begun = this.#begunSegments(count);
+    const all = this.#begunSegments(count);
+    // The original of a moved segment is free, and may be partly overwritten.
+    const begun = all.filter(({ number }, i) => number !== all[i - 1]?.number);
     const newest = begun.at(-1);
     const last = newest && this.#walk(newest);
+    // A segment is moved only after a later one was begun.
+    if (newest !== undefined && newest.displacement > 0) throw this.#damagedAfter(last);
     if (last !== undefined && last.batch.segments > count) throw this.#damaged(this.#file.size());
-    const cutBytes = this.#cutAfter(last, count, begun);
+    const cutBytes = this.#cutAfter(last, count, all);
     const trimMark = last?.batch.trimMark ?? 0;
     const segments = begun.filter((one, i) => one === newest || begun[i + 1].first > trimMark);
     if (taker !== undefined && segments.length > 0 && segments[0].first > trimMark) {
@@ -104,6 +110,7 @@ export class JournalReader {
     return {
       end: {
         segments: segments.map(({ index, first }) => ({ index, first })),
+        copies: all.filter(({ number }, i) => number === all[i + 1]?.number).map(({ index }) => index),
         offset: at + batch.bytes,
         number: batch.number,
         checksum: batch.checksum,
@@ -127,23 +134,25 @@ export class JournalReader {
     }
   }
 
-  /** Those that begin with a whole batch, in the order of their batches. */
+  /** Those that begin with a whole batch, in the order of their batches, and then of their indexes. */
   #begunSegments(count: number): Found[] {
     const begun: Found[] = [];
     for (let index = 0; index < count; index++) {
       this.#load(index, BATCH_HEADER_BYTES);
+      const displacement = displacementOf(this.#batches, 0, this.#batches.place, this.#shape.segmentBytes);
+      this.#batches.place += displacement;
       const bytes = this.#batches.headerAt(0)?.bytes ?? 0;
       if (bytes === 0) continue;
-      this.#load(index, bytes);
+      this.#load(index, bytes, displacement);
       const batch = this.#batches.wholeAt(0);
-      if (batch !== undefined) begun.push({ index, first: batch.first, number: batch.number });
+      if (batch !== undefined) begun.push({ index, first: batch.first, number: batch.number, displacement });
     }
-    return begun.sort((a, b) => a.number - b.number);
+    return begun.sort((a, b) => a.number - b.number || a.index - b.index);
   }
 
   /** Goes through the batches that follow each other from the beginning of the segment, which is loaded. */
   #walk(segment: Found, before?: Last, visit?: (at: number, batch: FoundBatch) => void): Last {
-    this.#load(segment.index, this.#bytes.length);
+    this.#load(segment.index, this.#bytes.length, segment.displacement);
     let last = before;
     for (let at = 0; ; ) {
       const batch = this.#batches.wholeAt(at);
@@ -191,15 +200,20 @@ export class JournalReader {
     return placeOf(index, this.#shape.segmentBytes) + at;
   }
 
-  #load(index: number, bytes: number): void {
+  #load(index: number, bytes: number, displacement = 0): void {
     const place = placeOf(index, this.#shape.segmentBytes);
-    this.#batches.place = place;
+    this.#batches.place = place + displacement;
     this.#file.read(this.#bytes.subarray(0, bytes), place);
   }
 }
 
-/** A failed sync may have left the last batch in memory alone, so it is written again. */
+/** Writes again what a failed sync may have left in memory alone: the last batch, or the header of a copy. */
 export function settle(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+  for (const index of end.copies ?? []) {
+    const header = new Uint8Array(BATCH_HEADER_BYTES);
+    file.read(header, placeOf(index, shape.segmentBytes));
+    writeWhole(file, header, placeOf(index, shape.segmentBytes));
+  }
   const segment = end.segments.at(-1);
   if (segment !== undefined) {
     const batch = new Uint8Array(

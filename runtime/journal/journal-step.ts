@@ -12,6 +12,10 @@ import type { PlaceCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
+import { shrinkStep } from './shrinking.ts';
+
+/** How long the system's answer about free space is used, unless the file changes its size. */
+const GROWTH_CACHE_MS = 100;
 
 export class JournalStep {
   readonly writer: JournalWriter;
@@ -20,6 +24,8 @@ export class JournalStep {
   window = 0;
   readonly #client: LogClient;
   readonly #isInPlace: PlaceCheck;
+  /** By how many bytes the file could grow, when the system was asked, and the file's size then. */
+  #growth = { bytes: 0, atMs: 0, size: -1 };
 
   constructor(
     client: LogClient,
@@ -46,7 +52,7 @@ export class JournalStep {
   }
 
   /** Puts what `batches` has collected on the disk. Throws the system's errors, and StoreReplaced. */
-  write(isClosed = false): void {
+  write(isClosed = false, beginsSegment = false): void {
     const client = this.#client;
     const { sequencer, threads, journalFigures, sharedFile } = client.memory;
     const { batch } = this.batches;
@@ -65,7 +71,7 @@ export class JournalStep {
     };
     const startedMs = client.context.now();
     const bytes = client.outside(() => {
-      const written = this.writer.write(batch, head);
+      const written = this.writer.write(batch, head, beginsSegment);
       // BEFORE it is acknowledged.
       if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
       return written;
@@ -77,6 +83,31 @@ export class JournalStep {
     journalFigures[Figure.LAST_MS] = ms;
     journalFigures[Figure.SLOWEST_MS] = Math.max(journalFigures[Figure.SLOWEST_MS], ms);
     journalFigures[Figure.FILE_BYTES] = this.writer.bytes;
+  }
+
+  /** Takes one step of shrinking the file, and returns whether it was the last. Throws as write() does. */
+  shrink(isClosed = false): boolean {
+    const client = this.#client;
+    return shrinkStep(this.writer, {
+      writeEmpty: (beginsSegment) => {
+        this.batches.collect(this.writer, this.writer.mark);
+        this.write(isClosed, beginsSegment);
+      },
+      blocking: (call) => client.outside(call),
+    });
+  }
+
+  /** Publishes how many bytes the file can still take. Only the journal knows that: not for callers. */
+  publishFreeSpace(): void {
+    const { writer } = this;
+    const client = this.#client;
+    const [atMs, size] = [client.context.now(), writer.bytes];
+    if (size !== this.#growth.size || atMs >= this.#growth.atMs + GROWTH_CACHE_MS) {
+      const { file } = writer;
+      const bytes = file.growthMax && client.outside(() => file.growthMax?.(size));
+      this.#growth = { bytes: bytes ?? Number.POSITIVE_INFINITY, atMs, size };
+    }
+    client.memory.usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
   }
 
   /** Tells all threads what the disk has. */

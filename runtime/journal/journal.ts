@@ -19,6 +19,7 @@ import { JournalReader } from './journal-reader.ts';
 import { JournalStep } from './journal-step.ts';
 import { JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
+import { isWorthShrinking, ShrinkSchedule } from './shrinking.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 import { evict } from './window.ts';
 
@@ -57,6 +58,7 @@ export class Journal implements Actor {
   #requests: Request[] = [];
   /** Positions trimmed by themselves that the disk has otherwise. */
   readonly #trimmed = new Set<number>();
+  readonly #shrinking = new ShrinkSchedule();
   #pauseMs = HOLE_MS;
   /** A timer cannot be taken back: one at a time, */
   #stepsSoon = false;
@@ -142,6 +144,11 @@ export class Journal implements Actor {
     while (writer.mark < this.#client.tail()) this.#writeNext(steps, true);
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
+    try {
+      if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
+    } catch {
+      // The file has the whole log, and stays larger than necessary.
+    }
   }
 
   /**
@@ -184,7 +191,7 @@ export class Journal implements Actor {
     this.#seenMark = mark;
     const nowMs = this.#client.context.now();
     if (this.#steps !== undefined) evict(this.#client);
-    if (isCarried) {
+    if (isCarried && !this.#shrinking.isUnderWay) {
       this.#carriedMs = nowMs + LOOK_MS_MAX;
       return this.#lookIn(CALLERS_MS);
     }
@@ -194,7 +201,8 @@ export class Journal implements Actor {
       const isIdle = steps === undefined || !this.#serve(steps);
       this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, LOOK_MS_MAX) : HOLE_MS;
       const isBehind = !isIdle && this.#seenMark < this.#client.tail();
-      if (nowMs < this.#carriedMs && !this.#isAsked) this.#lookIn(CALLERS_MS);
+      if (!isIdle && !isBehind && this.#shrinking.isUnderWay) this.#lookIn(LOOK_MS);
+      else if (nowMs < this.#carriedMs && !this.#isAsked) this.#lookIn(CALLERS_MS);
       else if (isBehind) this.#stepSoon();
       else this.#lookIn(Math.max(this.#pauseMs, this.#isAsked ? HOLE_MS : LOOK_MS));
     } catch (error) {
@@ -210,17 +218,37 @@ export class Journal implements Actor {
   #serve(steps: JournalStep): boolean {
     const { sequencer, journalPen } = this.#client.memory;
     const hasWritten = this.#writeNext(steps, false);
+    // BEFORE threads learn of the batch, or get an answer: they decide by it what the disk can take.
+    steps.publishFreeSpace();
     if (hasWritten) steps.tell();
     this.#seenMark = steps.writer.mark;
     sequencer.refuse(0);
     this.#answer(SlotOutcome.OK);
+    const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
+    if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
-    if (!this.#isAsked && index !== undefined) {
+    // Callers do not know of the reserve that a file without a spare segment keeps.
+    if (!this.#isAsked && index !== undefined && steps.writer.hasSpare) {
       journalPen.setSegment(index, count);
       steps.handOver();
       journalPen.pass(Pen.JOURNAL, Pen.FREE);
     }
-    return hasWritten;
+    return hasWritten || shrinks;
+  }
+
+  /** Takes one step of shrinking. False: the disk was too full for it, and the file has to be read again. */
+  #tryShrink(steps: JournalStep): boolean {
+    try {
+      if (steps.shrink()) this.#shrinking.finished(steps.writer.segments);
+      steps.publishFreeSpace();
+      steps.tell();
+      return true;
+    } catch (error) {
+      if (!isFull(error as Error) || isFailedSync(error)) throw error;
+      this.#shrinking.failed();
+      this.#steps = undefined;
+      return false;
+    }
   }
 
   /** Takes the pen; undefined: a caller has it that `mayWrite`. */
@@ -270,8 +298,9 @@ export class Journal implements Actor {
     return true;
   }
 
-  /** Whether a thread waits for the disk to learn of a trim. */
-  #owesTrims({ trimMark }: JournalWriter): boolean {
+  /** Whether a thread waits for the disk to learn of a trim, or recording the trim mark frees a segment. */
+  #owesTrims({ trimMark, segments }: JournalWriter): boolean {
+    if (segments.isFreedBy(this.#client.memory.sequencer.trimMark())) return true;
     return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
   }
 
@@ -296,6 +325,7 @@ export class Journal implements Actor {
     const { sequencer } = this.#client.memory;
     if (isFull(error as Error) && !isFailedSync(error)) {
       // Threads go on waiting: what they have changed is written once there is room.
+      this.#steps?.publishFreeSpace();
       sequencer.refuse(DISK_FULL);
       return this.#lookIn(FULL_PAUSE_MS);
     }

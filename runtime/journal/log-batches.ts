@@ -9,6 +9,8 @@ import type { JournalWriter } from './journal-writer.ts';
 
 /** Small beside a segment, and large enough that its sync costs little. */
 const BATCH_BYTES_MAX = 256 * 1024;
+/** Opening verifies the first batch of every segment, so that batch ends once it has this many bytes. */
+const FIRST_BATCH_BYTES = 16 * 1024;
 
 export class LogBatches {
   readonly batch: BatchWriter;
@@ -20,11 +22,13 @@ export class LogBatches {
   writtenBy = 0;
   readonly #client: LogAccess;
   readonly #look: Look;
+  readonly #segmentBytes: number;
   /** There is more, and it may need a segment of its own. */
   #lacksRoom = false;
 
   constructor(client: LogAccess, segmentBytes: number) {
     this.#client = client;
+    this.#segmentBytes = segmentBytes;
     const largest = footprintMax(client.memory.sizes) + BATCH_HEADER_BYTES;
     this.batch = new BatchWriter(Math.min(segmentBytes, Math.max(largest, BATCH_BYTES_MAX)));
     this.#look = new Look(client);
@@ -50,7 +54,8 @@ export class LogBatches {
       this.trimmed++;
     }
     let position = from;
-    while (position < end && this.#add(position, isLast)) position++;
+    const enough = room === this.#segmentBytes ? FIRST_BATCH_BYTES : Number.POSITIVE_INFINITY;
+    while (position < end && this.batch.bytes < enough && this.#add(position, isLast)) position++;
   }
 
   #add(position: number, isLast: boolean): boolean {

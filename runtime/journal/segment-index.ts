@@ -13,7 +13,7 @@ import {
   type RecordTaker,
 } from './batch.ts';
 import type { ReadableFile } from './journal-folder.ts';
-import { placeOf } from './segments.ts';
+import { displacementOf, placeOf } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 const PAGE_BYTES = 8 * 1024;
@@ -37,6 +37,8 @@ export interface Page {
 export class BatchLoader {
   reader!: BatchReader;
   bytes = new Uint8Array(0);
+  /** Of the segment that is being read: see displacementOf(). */
+  displacement = 0;
   readonly #file: ReadableFile;
   readonly #shape: FileShape;
   /** The part of the file that the buffer holds. */
@@ -54,9 +56,17 @@ export class BatchLoader {
     this.#end = 0;
   }
 
+  /** The first header of the segment at `place`, if it is intact. Sets `displacement`. */
+  firstHeaderAt(place: number): FoundBatch | undefined {
+    const at = this.load(place, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES);
+    if (at < 0) return undefined;
+    this.displacement = displacementOf(this.reader, at, place, this.#shape.segmentBytes);
+    return this.headerAt(place);
+  }
+
   /** The batch at `place`, if it has an intact header. Does not load its records. */
-  headerAt(place: number, readAhead = READ_AHEAD_BYTES): FoundBatch | undefined {
-    const at = this.load(place, BATCH_HEADER_BYTES, readAhead);
+  headerAt(place: number): FoundBatch | undefined {
+    const at = this.load(place, BATCH_HEADER_BYTES);
     return at < 0 ? undefined : this.reader.headerAt(at, this.#shape.segmentBytes);
   }
 
@@ -66,9 +76,10 @@ export class BatchLoader {
       if (length > this.bytes.length) this.#allocate(length);
       this.invalidate();
       const count = this.#file.read(this.bytes.subarray(0, Math.max(length, readAhead)), place);
-      this.#start = this.reader.place = place;
+      this.#start = place;
       this.#end = place + count;
     }
+    this.reader.place = this.#start + this.displacement;
     return place + length <= this.#end ? place - this.#start : -1;
   }
 
@@ -92,8 +103,10 @@ export class SegmentIndex {
   #last: FoundBatch | undefined;
   readonly #start: number;
   readonly #limit: number;
+  readonly #displacement: number;
 
-  constructor(index: number, { first, number }: FoundBatch, segmentBytes: number) {
+  constructor(index: number, { first, number }: FoundBatch, segmentBytes: number, displacement: number) {
+    this.#displacement = displacement;
     this.index = index;
     this.first = this.end = first;
     this.number = number;
@@ -142,6 +155,7 @@ export class SegmentIndex {
   /** Indexes one more batch, if there is one. Call only while the next batch is known to be durable. */
   tryExtend(loader: BatchLoader): boolean {
     const place = this.#place;
+    loader.displacement = this.#displacement;
     const batch = place + BATCH_HEADER_BYTES <= this.#limit ? loader.headerAt(place) : undefined;
     if (batch === undefined || place + batch.bytes > this.#limit) return false;
     if (this.#last ? !follows(batch, this.#last) : batch.number !== this.number) return false;

@@ -11,6 +11,7 @@ const CALLS = [
   'read',
   'write',
   'sync',
+  'truncate',
   'close',
 ] as const;
 

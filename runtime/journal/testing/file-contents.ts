@@ -141,6 +141,14 @@ export class FileContents {
     this.#clearEnd();
   }
 
+  /** As truncate(), but the whole sectors before `size` that are unsynced stay so. */
+  cut(size: number): void {
+    const kept = [...this.#unsynced].filter(([index]) => (index + 1) * this.#sectorBytes <= size);
+    for (const [index] of kept) this.#unsynced.delete(index);
+    this.truncate(size);
+    this.#unsynced = new Map(kept);
+  }
+
   /** Puts on the disk what is in memory, given up or not. */
   settle(): void {
     for (const unsynced of this.#unsynced.values()) unsynced.isGivenUp = false;

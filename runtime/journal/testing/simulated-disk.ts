@@ -221,6 +221,13 @@ class OpenFile implements JournalFile {
     this.#contents.sync();
   }
 
+  /** Takes effect at once. A crash that undoes it leaves the file as a crash just before the call does. */
+  truncate(size: number): void {
+    this.#assertOpen();
+    this.#calls.enter('truncate');
+    this.#contents.cut(size);
+  }
+
   /** Closes the file even if it fails. */
   close(): void {
     if (!this.#isOpen) return;

@@ -1,0 +1,96 @@
+/**
+ * Returns the free segments of a store's file to the file system, in steps between which the journal writes:
+ *
+ *   continue in a low segment ──▶ move high segments down ──▶ a batch with the new count ──▶ truncate
+ *
+ * The file is a valid store after every call to the disk (segments.ts).
+ */
+import type { JournalWriter } from './journal-writer.ts';
+import { MOVABLE_MAX, type Segments } from './segments.ts';
+
+/** The free segments that stay: the spare, and one to continue in. */
+const FREE_KEPT = 2;
+/** A file with at most this many free segments does not shrink. */
+const FREE_TOLERATED = 4;
+/** How long most of the file has to be free before it shrinks. Multiplied whenever that proves premature. */
+const [DELAY_MS_MIN, DELAY_MS_MAX, DELAY_FACTOR] = [1000, 3_600_000, 4];
+/** Between two checkpoints, a steady workload does not leave so small a share of the file in use. */
+const NEARLY_EMPTY_SHARE = 1 / 8;
+
+type SegmentCounts = Pick<Segments, 'count' | 'usedCount'>;
+
+export interface ShrinkCalls {
+  /** Writes and syncs a batch without positions. `beginsSegment`: see JournalWriter.write(). */
+  writeEmpty(beginsSegment: boolean): void;
+  /** Runs a call that waits for the disk. */
+  blocking(call: () => void): void;
+}
+
+/** Whether more than half of the file, and more than a few segments, are free. */
+export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
+  return count - usedCount > Math.max(usedCount, FREE_TOLERATED) && count <= MOVABLE_MAX;
+}
+
+/** Takes the next step, and returns whether it was the last. If it throws, the file has to be read again. */
+export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
+  const { segments } = writer;
+  const count = segments.usedCount + FREE_KEPT;
+  if (count >= segments.count) return true;
+  if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
+  else if (segments.highest >= count) blocking(() => writer.moveHighest());
+  else {
+    segments.dropFrom(count);
+    writeEmpty(false);
+    blocking(() => writer.truncate());
+    return true;
+  }
+  return false;
+}
+
+/**
+ * Decides when an open store shrinks. Under a steady workload every trim frees much of the file, which is soon
+ * needed again. So the delay grows each time the file doubles after shrinking, until it outlasts that cycle.
+ */
+export class ShrinkSchedule {
+  isUnderWay = false;
+  #delayMs = DELAY_MS_MIN;
+  #hasFailed = false;
+  /** Since when the file has been worth shrinking; undefined: it is not. */
+  #sinceMs: number | undefined;
+  /** The number of segments at which the last shrinking counts as premature. */
+  #regrownCount = Number.POSITIVE_INFINITY;
+
+  /** Call at each step of the journal. Returns whether to call shrinkStep(). */
+  isDue(segments: SegmentCounts, nowMs: number): boolean {
+    if (this.isUnderWay) return true;
+    if (segments.count >= this.#regrownCount) {
+      this.#regrownCount = Number.POSITIVE_INFINITY;
+      this.#backOff();
+    }
+    this.#sinceMs = isWorthShrinking(segments) ? (this.#sinceMs ?? nowMs) : undefined;
+    if (this.#sinceMs === undefined) return false;
+    const isUrgent = segments.usedCount < NEARLY_EMPTY_SHARE * segments.count && !this.#hasFailed;
+    this.isUnderWay = nowMs - this.#sinceMs >= (isUrgent ? DELAY_MS_MIN : this.#delayMs);
+    return this.isUnderWay;
+  }
+
+  finished({ usedCount }: SegmentCounts): void {
+    this.#end(false);
+    this.#regrownCount = Math.max(2 * usedCount, usedCount + FREE_TOLERATED);
+  }
+
+  failed(): void {
+    this.#end(true);
+    this.#backOff();
+  }
+
+  #end(hasFailed: boolean): void {
+    this.isUnderWay = false;
+    this.#hasFailed = hasFailed;
+    this.#sinceMs = undefined;
+  }
+
+  #backOff(): void {
+    this.#delayMs = Math.min(DELAY_FACTOR * this.#delayMs, DELAY_MS_MAX);
+  }
+}
