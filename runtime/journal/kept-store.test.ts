@@ -67,18 +67,17 @@ for (const [name, options] of Object.entries<OpenOptions>({
   });
 }
 
-keptStore('says that the disk is full if there is no room for its lock', async () => {
+keptStore('opens if the disk is too full for the name in its lock file', async () => {
   const before = fs.writeFileSync;
   fs.writeFileSync = () => {
     throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
   };
   syncBuiltinESMExports();
   try {
-    const code = await KeptStore.open(directory).then(
-      () => 'opened',
-      (error) => error.code,
-    );
-    assert.is(code, 'ERR_DISK_FULL');
+    const store = await KeptStore.open(directory);
+    const error = await KeptStore.open(directory).catch((cause) => cause);
+    await store.close();
+    assert.is(error.code, 'ERR_LOCKED');
   } finally {
     fs.writeFileSync = before;
     syncBuiltinESMExports();

@@ -121,12 +121,8 @@ const PROGRAM = `const { attach, open } = await import(process.argv[1]);
   process.exit();`;
 
 inLongRun(fullDisk)('refuses changes and serves reads while a checkpoint is due', async () => {
-  const { href } = new URL(`../../index${extname(import.meta.url)}`, import.meta.url);
   // No file gets larger than 2.75 MiB.
-  const limited = `trap '' XFSZ; ulimit -f 2816; exec "$0" --input-type=module -e "$@"`;
-  const args = ['-c', limited, process.execPath, PROGRAM, href, directory];
-  const { stdout, stderr } = spawnSync('bash', args, { encoding: 'utf8', timeout: 60_000 });
-  assert.is(stdout, 'ERR_DISK_FULL 4000 4000\n', stderr);
+  assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL 4000 4000\n');
   // There is room again.
   const map = await (await logs.openWithThreads({ directory })).map<number, string>('m');
   for (let i = 0; i < 1000; i++) await map.set(i % 100, 'y'.repeat(4000));
