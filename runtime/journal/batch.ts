@@ -240,7 +240,10 @@ export class BatchReader {
     const base = at / WORD_BYTES;
     const header = this.#bytes.subarray(at + WORD_BYTES, at + BATCH_HEADER_BYTES);
     const seed = crc32Seed(header, this.#words[base + CHECKSUM]);
-    return { place: ((seed ^ this.#store) >>> 0) * LONG_BYTES, segments: this.#words[base + SEGMENTS] };
+    return {
+      place: ((seed ^ this.#store) >>> 0) * LONG_BYTES,
+      segments: this.#words[base + SEGMENTS],
+    };
   }
 
   wholeAt(at: number): FoundBatch | undefined {
@@ -366,7 +369,8 @@ function headerChecksum(batch: Uint8Array, store: number, place: number): number
 function crc32Seed(bytes: Uint8Array, checksum: number): number {
   let state = ~checksum;
   for (let i = bytes.length - 1; i >= 0; i--) {
-    for (let bit = 0; bit < 8; bit++) state = state < 0 ? ((state ^ CRC32_POLYNOMIAL) << 1) | 1 : state << 1;
+    for (let bit = 0; bit < 8; bit++)
+      state = state < 0 ? ((state ^ CRC32_POLYNOMIAL) << 1) | 1 : state << 1;
     state ^= bytes[i];
   }
   return ~state;

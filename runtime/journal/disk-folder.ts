@@ -64,7 +64,11 @@ export class DiskFolder implements JournalFolder {
   }
 
   #open(name: string, flags: string): JournalFile {
-    return new DiskFile(this.#system.openSync(join(this.#path, name), flags), this.#system, this.#path);
+    return new DiskFile(
+      this.#system.openSync(join(this.#path, name), flags),
+      this.#system,
+      this.#path,
+    );
   }
 }
 

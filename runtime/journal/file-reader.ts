@@ -136,9 +136,7 @@ export class FileReader implements EntryFile {
     // Downwards, as segments move. Of two copies, the lower one is then listed last, and is the one to be read.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
-      const batch = segment
-        ? undefined
-        : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
+      const batch = segment ? undefined : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
       if (segment) segments.push(segment);
       else if (batch && batch.first < durable)
         segments.push(new SegmentIndex(index, batch, segmentBytes, this.#batches.displacement));

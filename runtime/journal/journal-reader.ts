@@ -110,7 +110,9 @@ export class JournalReader {
     return {
       end: {
         segments: segments.map(({ index, first }) => ({ index, first })),
-        copies: all.filter(({ number }, i) => number === all[i + 1]?.number).map(({ index }) => index),
+        copies: all
+          .filter(({ number }, i) => number === all[i + 1]?.number)
+          .map(({ index }) => index),
         offset: at + batch.bytes,
         number: batch.number,
         checksum: batch.checksum,
@@ -139,13 +141,19 @@ export class JournalReader {
     const begun: Found[] = [];
     for (let index = 0; index < count; index++) {
       this.#load(index, BATCH_HEADER_BYTES);
-      const displacement = displacementOf(this.#batches, 0, this.#batches.place, this.#shape.segmentBytes);
+      const displacement = displacementOf(
+        this.#batches,
+        0,
+        this.#batches.place,
+        this.#shape.segmentBytes,
+      );
       this.#batches.place += displacement;
       const bytes = this.#batches.headerAt(0)?.bytes ?? 0;
       if (bytes === 0) continue;
       this.#load(index, bytes, displacement);
       const batch = this.#batches.wholeAt(0);
-      if (batch !== undefined) begun.push({ index, first: batch.first, number: batch.number, displacement });
+      if (batch !== undefined)
+        begun.push({ index, first: batch.first, number: batch.number, displacement });
     }
     return begun.sort((a, b) => a.number - b.number || a.index - b.index);
   }

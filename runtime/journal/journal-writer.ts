@@ -104,7 +104,10 @@ export class JournalWriter {
     if (number > 0 && !this.#hasLast()) throw new StoreReplaced();
     // Opening, closing and trimming write such batches, and have to work on a full disk.
     const isMinimal = batch.bytes <= BATCH_HEADER_BYTES + RUN_BYTES;
-    if (batch.bytes > (isMinimal ? this.#unwritten : this.left) || (beginsSegment && this.#end.offset > 0)) {
+    if (
+      batch.bytes > (isMinimal ? this.#unwritten : this.left) ||
+      (beginsSegment && this.#end.offset > 0)
+    ) {
       this.segments.next(first, head.trimMark, isMinimal);
       // From now on, even if the batch fails: it may be whole all the same, and the one that is written in
       // its place has the same number.

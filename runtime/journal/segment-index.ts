@@ -105,7 +105,12 @@ export class SegmentIndex {
   readonly #limit: number;
   readonly #displacement: number;
 
-  constructor(index: number, { first, number }: FoundBatch, segmentBytes: number, displacement: number) {
+  constructor(
+    index: number,
+    { first, number }: FoundBatch,
+    segmentBytes: number,
+    displacement: number,
+  ) {
     this.#displacement = displacement;
     this.index = index;
     this.first = this.end = first;

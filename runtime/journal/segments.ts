@@ -11,7 +11,13 @@
  */
 import { assert } from '../../shared-memory/assert.ts';
 import { BATCH_HEADER_BYTES, type BatchReader, PLACE_PERIOD } from './batch.ts';
-import { isFailedSync, isFull, type JournalFile, type ReadableFile, writeWhole } from './journal-folder.ts';
+import {
+  isFailedSync,
+  isFull,
+  type JournalFile,
+  type ReadableFile,
+  writeWhole,
+} from './journal-folder.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
 /** That a store begins with: one to use, and one more. */
@@ -33,7 +39,12 @@ export class Segments {
   readonly #used: Segment[];
   #count: number;
 
-  constructor(file: JournalFile, bytes: number, used: readonly Segment[], count = segmentsIn(file, bytes)) {
+  constructor(
+    file: JournalFile,
+    bytes: number,
+    used: readonly Segment[],
+    count = segmentsIn(file, bytes),
+  ) {
     this.#file = file;
     this.#bytes = bytes;
     this.#used = [...used];
@@ -143,7 +154,12 @@ export function placeOf(index: number, segmentBytes: number): number {
  * How far the segment at `place` was moved down, in bytes, according to its first header at offset `at` of
  * `reader`. 0 if it was not moved, or has no valid header.
  */
-export function displacementOf(reader: BatchReader, at: number, place: number, segmentBytes: number): number {
+export function displacementOf(
+  reader: BatchReader,
+  at: number,
+  place: number,
+  segmentBytes: number,
+): number {
   const claimed = reader.claimedOriginAt(at);
   if (claimed === undefined) return 0;
   const end = placeOf(Math.min(claimed.segments, MOVABLE_MAX), segmentBytes);

@@ -108,7 +108,8 @@ shrinking('loses nothing if any call fails', () => {
       } catch (error) {
         assert.is((error as NodeJS.ErrnoException).code, 'EIO');
       }
-      for (let i = 0; i < IMAGES_PER_CALL; i++) recover(store.disk.restarted(), store.model, random);
+      for (let i = 0; i < IMAGES_PER_CALL; i++)
+        recover(store.disk.restarted(), store.model, random);
       recover(store.disk.crashed(random), store.model, random);
     }
   }

@@ -49,7 +49,7 @@ const REMOVALS = {
 };
 
 for (const [what, removal] of Object.entries(REMOVALS)) {
-  fullDisk(`opens a full store, and accepts new keys after ${what}`, () => {
+  inLongRun(fullDisk)(`opens a full store, and accepts new keys after ${what}`, () => {
     const store = mkdtempSync(join(directory, 'full-'));
     assert.is(runLimited(FILL, store, 24 * 1024), 'ERR_DISK_FULL\n');
     const program = `${OPEN}
@@ -68,7 +68,9 @@ async function storeWithHistory() {
   const tango = await logs.openWithThreads({ directory: store });
   const map = await tango.map<number, string>('m');
   for (let round = 0; round < 10; round++) {
-    await Promise.all(Array.from({ length: 800 }, (_, key) => map.set(key, `${round}`.repeat(4000))));
+    await Promise.all(
+      Array.from({ length: 800 }, (_, key) => map.set(key, `${round}`.repeat(4000))),
+    );
   }
   await tango.close();
   const size = (): number => statSync(join(store, 'log')).size;
@@ -93,7 +95,7 @@ fullDisk('shrinks the file of an idle log after forget()', async () => {
   await assertLastRound(store);
 });
 
-fullDisk('shrinks the file at close after an open with historyBytes: 0', async () => {
+inLongRun(fullDisk)('shrinks the file at close after an open with historyBytes: 0', async () => {
   const { store, size, before } = await storeWithHistory();
   const tango = await logs.openWithThreads({ directory: store, historyBytes: 0 });
   await (await tango.map<number, string>('m')).set(-1, 'after');
