@@ -207,7 +207,9 @@ export class BatchReader {
     this.#backpointers = backpointers;
   }
 
-  /** The batch at `at` whose header was written there, and has at most `bytesMax`. Its records may be torn. */
+  /**
+   * The batch at `at` whose header was written there, and has at most `bytesMax`. Its records may be torn.
+   */
   headerAt(at: number, bytesMax = this.#bytes.length - at): FoundBatch | undefined {
     const words = this.#words;
     const base = at / WORD_BYTES;

@@ -5,7 +5,8 @@
  *   position ──▶ segment, by the first header of each ──▶ page (segment-index.ts) ──▶ entry
  *
  * The journal reuses and moves segments without telling readers. So every read is verified by a checksum, and
- * after a mismatch the reader lists the segments again. A position that is still missing is trimmed, or damaged.
+ * after a mismatch the reader lists the segments again. A position that is still missing is trimmed, or
+ * damaged.
  */
 import { crc32 } from 'node:zlib';
 import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
@@ -49,7 +50,9 @@ export class FileReader implements EntryFile {
   #loader: BatchLoader | undefined;
   /** In the order of their positions. */
   #segments: SegmentIndex[] = [];
-  /** The durable mark when the segments were listed: a later position may be in a segment that is not listed. */
+  /**
+   * The durable mark when the segments were listed: a later position may be in a segment that is not listed.
+   */
   #listedTo = 0;
   /** The segments that have an index, the least recently used first. */
   readonly #indexed = new Set<SegmentIndex>();
@@ -133,7 +136,8 @@ export class FileReader implements EntryFile {
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
     this.#batches.invalidate();
-    // Downwards, as segments move. Of two copies, the lower one is then listed last, and is the one to be read.
+    // Downwards, as segments move. Of two copies, the lower one is then listed last, and is the one to be
+    // read.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
       const batch = segment ? undefined : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));

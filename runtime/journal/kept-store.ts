@@ -48,7 +48,9 @@ import {
 } from './store-shape.ts';
 import { openWindow } from './window.ts';
 
-/** A store that was used with some limit can exceed it: by this share, and by as much again up to these bytes. */
+/**
+ * A store that was used with some limit can exceed it: by this share, and by as much again up to these bytes.
+ */
 const [EXCESS_SHARE, EXCESS_BYTES] = [1 / 2, 16 * 2 ** 20];
 
 export interface Recovered {
@@ -215,7 +217,9 @@ export class KeptStore {
   }
 }
 
-/** Throws ERR_INVALID_ARGUMENT if a limit below the remembered one is far too small for the store's contents. */
+/**
+ * Throws ERR_INVALID_ARGUMENT if a limit below the remembered one is far too small for the store's contents.
+ */
 function checkFits(recordBytes: readonly number[], shape: StoreShape, options: LogOptions): void {
   const limit = (options.logBytes * options.storageUnits) / options.replicas;
   if (limit >= (limitOf(shape) * shape.storageUnits) / shape.replicas) return;

@@ -56,7 +56,9 @@ export class ReadOnlyStore implements Disposable {
     return last && placeOf(last.index, this.shape.segmentBytes) + offset;
   }
 
-  /** Opens a window on the store, in a log that no other thread knows yet. ERR_CORRUPT with file and offset. */
+  /**
+   * Opens a window on the store, in a log that no other thread knows yet. ERR_CORRUPT with file and offset.
+   */
   fill(memory: LogMemory): undefined {
     this.#contents = new JournalReader(this.#file, STORE_NAME, this.shape).look();
     openWindow(memory, { file: this.#file, shape: this.shape }, this.#contents, 0);

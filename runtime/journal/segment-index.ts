@@ -1,7 +1,7 @@
 /**
- * Where the positions of one segment are. The index is built by reading and verifying the segment's batches in
- * order, as far as a reader has asked. It divides them into pages with a checksum each, so that a later read
- * of one entry loads and verifies a few KiB instead of its whole batch.
+ * Where the positions of one segment are. The index is built by reading and verifying the segment's batches
+ * in order, as far as a reader has asked. It divides them into pages with a checksum each, so that a later
+ * read of one entry loads and verifies a few KiB instead of its whole batch.
  */
 import { crc32 } from 'node:zlib';
 import { countOf } from '../objects/values/count-of.ts';

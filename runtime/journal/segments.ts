@@ -6,8 +6,9 @@
  * the file is cut off with whatever was in it, a batch before it tells. Only a full disk can take
  * this spare segment away.
  *
- * To shrink the file, a segment is copied to a lower index byte for byte. Its header checksums are still seeded
- * with its original place, which readers recover from the first header. Of two copies, the lower one counts.
+ * To shrink the file, a segment is copied to a lower index byte for byte. Its header checksums are still
+ * seeded with its original place, which readers recover from the first header. Of two copies, the lower one
+ * counts.
  */
 import { assert } from '../../shared-memory/assert.ts';
 import { BATCH_HEADER_BYTES, type BatchReader, PLACE_PERIOD } from './batch.ts';
@@ -125,7 +126,9 @@ export class Segments {
     this.#used[moved] = { index: to, first: this.#used[moved].first };
   }
 
-  /** Gives up the free segments from index `count` on. The file keeps them until a batch has the new count. */
+  /**
+   * Gives up the free segments from index `count` on. The file keeps them until a batch has the new count.
+   */
   dropFrom(count: number): void {
     assert(count > this.highest && count >= SEGMENTS_MIN, 'only free segments are dropped');
     this.#count = Math.min(this.#count, count);

@@ -59,7 +59,9 @@ function shrink({ life, model }: Store, random: Random): void {
   }
 }
 
-/** Opens the disk, which compares it with the model. Then shrinks it, reuses its segments, and crashes again. */
+/**
+ * Opens the disk, which compares it with the model. Then shrinks it, reuses its segments, and crashes again.
+ */
 function recover(disk: SimulatedDisk, model: StoreModel, random: Random): void {
   const store = opened(disk, model.copy());
   if (random.chance(0.5)) shrink(store, random);

@@ -48,8 +48,9 @@ export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: Shri
 }
 
 /**
- * Decides when an open store shrinks. Under a steady workload every trim frees much of the file, which is soon
- * needed again. So the delay grows each time the file doubles after shrinking, until it outlasts that cycle.
+ * Decides when an open store shrinks. Under a steady workload every trim frees much of the file, which is
+ * soon needed again. So the delay grows each time the file doubles after shrinking, until it outlasts that
+ * cycle.
  */
 export class ShrinkSchedule {
   isUnderWay = false;

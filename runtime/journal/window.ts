@@ -13,7 +13,9 @@ import type { LogAccess } from '../log/log-access.ts';
 import type { JournalContents } from './journal-reader.ts';
 import type { StoreFile } from './store-file.ts';
 
-/** What stays in memory although it is durable, so that threads that are slightly behind do not read the file. */
+/**
+ * What stays in memory although it is durable, so that threads that are slightly behind do not read the file.
+ */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /** The same as a share of the slots, for entries that are very small. */
 const WINDOW_SLOTS_SHARE = 1 / 8;

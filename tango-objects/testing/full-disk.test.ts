@@ -32,7 +32,8 @@ const OPEN = `const { open } = await import(process.argv[1]);
   const tango = await open({ directory: process.argv[2] });
   const map = await tango.map('m');
   const value = 'x'.repeat(4000);
-  const setAll = (from, count) => Promise.all(Array.from({ length: count }, (_, i) => map.set(from + i, value)));`;
+  const setAll = (from, count) =>
+    Promise.all(Array.from({ length: count }, (_, i) => map.set(from + i, value)));`;
 
 const FILL = `${OPEN}
   try {
@@ -104,13 +105,17 @@ inLongRun(fullDisk)('shrinks the file at close after an open with historyBytes: 
   await assertLastRound(store);
 });
 
-/** Changes keys until one is refused, and reads while others wait; then another client opens the map. */
+/**
+ * Overwrites 100 keys with three times the disk's size, and then adds keys until one is refused. It reads
+ * while changes wait. At the end another client opens the map.
+ */
 const PROGRAM = `const { attach, open } = await import(process.argv[1]);
   const tango = await open({ directory: process.argv[2], logBytes: 2 ** 22 });
   const map = await tango.map('m');
-  let code;
-  for (let n = 0; code === undefined; n++) {
-    const changes = Array.from({ length: 20 }, (_, i) => map.set((20 * n + i) % 100, 'x'.repeat(4000)));
+  let [code, n] = [undefined, 0];
+  for (; code === undefined; n++) {
+    const first = n < 100 ? (20 * n) % 100 : 20 * n;
+    const changes = Array.from({ length: 20 }, (_, i) => map.set(first + i, 'x'.repeat(4000)));
     const outcomes = Promise.allSettled(changes);
     map.get(0);
     code = await Promise.race([
@@ -119,12 +124,12 @@ const PROGRAM = `const { attach, open } = await import(process.argv[1]);
     ]);
   }
   const other = await (await attach(tango.handle)).map('m');
-  console.log(code, map.get(0).length, other.get(0).length);
+  console.log(code, n > 100, map.get(0).length, other.get(0).length);
   process.exit();`;
 
-inLongRun(fullDisk)('refuses changes and serves reads while a checkpoint is due', async () => {
+inLongRun(fullDisk)('accepts overwrites, refuses growth and serves reads on a small disk', async () => {
   // No file gets larger than 2.75 MiB.
-  assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL 4000 4000\n');
+  assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL true 4000 4000\n');
   // There is room again.
   const map = await (await logs.openWithThreads({ directory })).map<number, string>('m');
   for (let i = 0; i < 1000; i++) await map.set(i % 100, 'y'.repeat(4000));
