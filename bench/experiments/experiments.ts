@@ -38,6 +38,7 @@ import { experiment as ledgers } from './objects/ledgers.bench.ts';
 import { experiment as plainLoops } from './objects/plain-loops.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
+import { experiment as size } from './objects/size.bench.ts';
 import { experiment as service } from './service/service.bench.ts';
 import {
   firstCalls,
@@ -76,6 +77,7 @@ export const experiments: readonly Experiment[] = [
   elements,
   expiry,
   plainLoops,
+  size,
   namespace,
   ledgers,
   pool,

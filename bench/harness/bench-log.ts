@@ -6,6 +6,8 @@
  *        └──────────── link · client ────▶ ┴ actor thread
  */
 
+import { nominalBytes } from '../../actors/log-memory.ts';
+import { APPEND_SHARE } from '../../runtime/log/append-limit.ts';
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
@@ -19,7 +21,7 @@ export const MIB = 2 ** 20;
 const TRIM_BYTES = 4 * MIB;
 /** In a small log, this part of what it holds. */
 const TRIMS_PER_LOG = 8;
-/** A log is filled this far by an experiment that reads: the rest is headroom and leased chunks. */
+/** A log is filled this far by an experiment that reads: the rest is for the log's own entries. */
 const FILLED_SHARE = 0.75;
 
 export interface BenchLog extends AttachedLink {
@@ -48,15 +50,14 @@ export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
   }
 }
 
-/** Entries of that size that the whole log holds. */
-export function entriesMax({ memory }: LogClient, payloadBytes: number, streams = 0): number {
+/** Entries of that size that `log.append` may put into a chain. A log without a limit counts as 256 MiB. */
+export function entriesMax(client: LogClient, payloadBytes: number, streams = 0): number {
+  const { memory, space } = client;
   const { slots, chunks } = memory.unit(0);
   const footprint = entryFootprint(payloadBytes, streams, memory.sizes.backpointers);
-  const perChunk = Math.floor(chunks.chunkBytes / footprint);
-  return Math.min(
-    slots.count,
-    perChunk * Math.min(chunks.count, Math.floor(memory.usage.limit() / chunks.chunkBytes)),
-  );
+  const counted = Math.max(footprint, space.footprint(payloadBytes, streams));
+  const allowed = APPEND_SHARE * Math.min(slots.count, nominalBytes(memory.sizes) / counted);
+  return Math.floor(Math.min(allowed, chunks.count * Math.floor(chunks.chunkBytes / footprint)));
 }
 
 /** Appends after which a load that runs for ever trims what is decided. */

@@ -6,7 +6,7 @@ import { describeSizes } from './log-space.ts';
 import { Look } from './look.ts';
 
 /** The share of the limit, and of the positions, that these entries may fill. The rest is for objects. */
-const APPEND_SHARE = 15 / 16;
+export const APPEND_SHARE = 15 / 16;
 
 export class AppendLimit {
   readonly #client: LogAccess;

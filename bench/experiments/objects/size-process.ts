@@ -1,0 +1,176 @@
+/** Takes one measurement of the experiment `size`. The task is its argument, and it prints figures as JSON. */
+import { loadPeer } from '../../stores/peer-packages.ts';
+
+export interface SizeStore {
+  /** The URL of a build's index.js; undefined: lmdb. */
+  readonly build?: string | undefined;
+  /** Undefined: in memory. */
+  readonly directory?: string | undefined;
+  readonly historyBytes?: number | undefined;
+}
+
+export type SizeTask =
+  | { readonly kind: 'change'; readonly changes: number }
+  | { readonly kind: 'reopen' }
+  | {
+      readonly kind: 'load';
+      readonly records: number;
+      readonly first: number;
+      readonly msMax: number;
+    }
+  | {
+      readonly kind: 'loop';
+      readonly loop: 'setSync' | 'transaction' | 'get';
+      readonly ms: number;
+    };
+
+export type SizeFigures = Readonly<Record<string, number>>;
+
+interface OpenStore {
+  get(key: string): unknown;
+  set(key: string, value: unknown): Promise<unknown>;
+  setSync(key: string, value: unknown): unknown;
+  transact(body: () => void): unknown;
+  close(): Promise<void>;
+}
+
+interface LmdbDatabase {
+  get(key: string): unknown;
+  put(key: string, value: unknown): Promise<boolean>;
+  putSync(key: string, value: unknown): boolean;
+  transactionSync(body: () => void): void;
+  resetReadTxn(): void;
+  close(): Promise<void>;
+}
+
+const CHANGED_KEYS = 100;
+const LOOP_KEYS = 1000;
+/** This many sets are awaited together. */
+const BATCH = 1000;
+
+/** Loads the package, so that opening can be timed without that. */
+async function openerOf(store: SizeStore, syncs: boolean): Promise<() => Promise<OpenStore>> {
+  const { build, ...options } = store;
+  if (build === undefined) {
+    const lmdb = loadPeer('lmdb') as { open(options: object): LmdbDatabase };
+    const path = options.directory;
+    return async () => overLmdb(lmdb.open({ path, noSync: !syncs, overlappingSync: false }));
+  }
+  const { open } = (await import(build)) as typeof import('../../../index.ts');
+  return async () => {
+    const tango = await open(options);
+    const map = await tango.map<string, unknown>('records');
+    return {
+      get: (key) => map.get(key),
+      set: (key, value) => map.set(key, value),
+      setSync: (key, value) => map.setSync(key, value),
+      transact: (body) => tango.transactSync(body),
+      close: () => tango.close(),
+    };
+  };
+}
+
+function overLmdb(database: LmdbDatabase): OpenStore {
+  let isInBody = false;
+  return {
+    get(key) {
+      // Like tangolog's, each read sees the newest commit.
+      if (!isInBody) database.resetReadTxn();
+      return database.get(key);
+    },
+    set: (key, value) => database.put(key, value),
+    setSync: (key, value) => database.putSync(key, value),
+    transact(body) {
+      isInBody = true;
+      database.transactionSync(body);
+      isInBody = false;
+    },
+    close: () => database.close(),
+  };
+}
+
+/** Sets the records `from` … `to` - 1, which describe files. With its key, one takes about 200 bytes. */
+function setRecords(store: OpenStore, from: number, to: number, keys: number): Promise<unknown> {
+  const sets = Array.from({ length: to - from }, (_, i) => {
+    const n = from + i;
+    const hash = n.toString(16).padStart(64, 'a');
+    const record = { size: n, modifiedMs: 1.7e12 + n, mode: 0o644, owner: 'ann', hash };
+    return store.set(pathOf(n % keys), record);
+  });
+  return Promise.all(sets);
+}
+
+function pathOf(n: number): string {
+  return `/home/ann/projects/folder-${Math.floor(n / 100)}/source/file-${n}.txt`;
+}
+
+async function change(store: OpenStore, changes: number): Promise<SizeFigures> {
+  for (let done = 0; done < changes; done += BATCH)
+    await setRecords(store, done, Math.min(changes, done + BATCH), CHANGED_KEYS);
+  return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
+}
+
+/** Stops early if the store is full or the time is up. */
+async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeFigures> {
+  const startMs = performance.now();
+  let [records, ms, firstMsPerRecord, refused] = [0, 0, 0, 0];
+  try {
+    while (records < task.records && ms < task.msMax) {
+      const end = Math.min(task.records, records + BATCH);
+      await setRecords(store, records, end, task.records);
+      [records, ms] = [end, performance.now() - startMs];
+      if (records <= task.first) firstMsPerRecord = ms / records;
+    }
+  } catch (error) {
+    if ((error as { code?: string }).code !== 'ERR_LOG_FULL') throw error;
+    refused = 1;
+  }
+  return {
+    records,
+    refused,
+    rate: (1000 * records) / ms,
+    slowdown: ms / records / firstMsPerRecord,
+  };
+}
+
+async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeFigures> {
+  const keys = Array.from({ length: LOOP_KEYS }, (_, i) => `key${i}`);
+  let value = 0;
+  const calls = {
+    get: (key: string) => store.get(key),
+    setSync: (key: string) => store.setSync(key, value++),
+    transaction: (key: string) =>
+      store.transact(() => void store.setSync(key, (store.get(key) as number) + 1)),
+  };
+  const call = calls[task.loop];
+  const rate = async (): Promise<number> => {
+    const startMs = performance.now();
+    let count = 0;
+    for (; count === 0 || performance.now() - startMs < task.ms; count += keys.length) {
+      for (const key of keys) call(key);
+      await undefined;
+    }
+    return (1000 * count) / (performance.now() - startMs);
+  };
+  for (const key of keys) calls.setSync(key);
+  await rate();
+  return { rate: await rate() };
+}
+
+async function measure(place: SizeStore, task: SizeTask): Promise<SizeFigures> {
+  const open = await openerOf(place, task.kind !== 'loop');
+  const startMs = performance.now();
+  const store = await open();
+  try {
+    if (task.kind === 'change') return await change(store, task.changes);
+    if (task.kind === 'load') return await load(store, task);
+    if (task.kind === 'loop') return await loop(store, task);
+    if (store.get(pathOf(0)) === undefined) throw new Error('the reopened store lacks a key');
+    return { ns: 1e6 * (performance.now() - startMs) };
+  } finally {
+    await store.close();
+  }
+}
+
+const [place, task] = JSON.parse(process.argv[2]);
+void measure(place, task).then((figures) => console.log(JSON.stringify(figures)));

@@ -1,0 +1,163 @@
+/**
+ * How memory, reopening and loading depend on the size of a store and of its history. Each measurement runs
+ * in a new process. TANGOLOG_BASELINE names the folder of an earlier checkout that has been built: it is
+ * measured too, under the folder's name.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import type { Experiment, ParameterValues, Report, Result } from '../../harness/experiment.ts';
+import { spreadOf } from '../../harness/measure.ts';
+import { memoryFolder } from '../../stores/memory-folder.ts';
+import { isPeerInstalled } from '../../stores/peer-packages.ts';
+import { TrialFolder } from '../../workloads/trial-log.ts';
+import type { SizeFigures, SizeStore, SizeTask } from './size-process.ts';
+
+const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
+const OWN = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
+/** As many changes as there are keys: a store without history. */
+const FEWEST_CHANGES = 100;
+
+const parameters = {
+  changes: { quick: 2000, full: 2_000_000 },
+  recordsOnDisk: { quick: 3000, full: 3_000_000 },
+  recordsInMemory: { quick: 2000, full: 2_000_000 },
+  /** The time per record is compared with the time per record of this many first ones. */
+  firstRecords: { quick: 1000, full: 300_000 },
+  /** A peer's load is stopped after this time: a store that is nearly full can take minutes. */
+  peerLoadMs: { quick: 10_000, full: 35_000 },
+  /** The duration of a loop, after a warm-up that is as long. */
+  loopMs: { quick: 5, full: 400 },
+  rounds: { quick: 1, full: 3 },
+} as const;
+
+type Sizes = ParameterValues<typeof parameters>;
+
+/** Without a build, it is lmdb. */
+interface Contender {
+  readonly name: string;
+  readonly build?: string;
+}
+
+/** The figures of each round, by the contender's name. */
+class Samples {
+  readonly #rounds = new Map<string, SizeFigures[]>();
+
+  add({ name }: Contender, figures: SizeFigures): void {
+    this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), figures]);
+  }
+
+  medians(figure: string): Pick<Result, 'value' | 'peers'> {
+    const medians = [...this.#rounds].map(([name, rounds]) => [
+      name,
+      spreadOf(rounds.map((one) => one[figure])).median,
+    ]);
+    const { [OWN.name]: value, ...peers } = Object.fromEntries(medians);
+    return { value, peers };
+  }
+}
+
+export const experiment: Experiment<typeof parameters> = {
+  name: 'size',
+  title: 'Small and large stores',
+  description: 'Memory, reopening, loading and single calls, beside an earlier build and lmdb.',
+  parameters,
+  async run(sizes, report) {
+    const contenders = findContenders(report);
+    await measureHistory(contenders, sizes, report);
+    await measureLoad(contenders, 'disk', sizes, report);
+    await measureLoad(contenders, 'memory', sizes, report);
+    await measureLoops(contenders, sizes, report);
+  },
+};
+
+function findContenders(report: Report): Contender[] {
+  const contenders: Contender[] = [OWN];
+  const baseline = process.env.TANGOLOG_BASELINE;
+  if (baseline) {
+    const index = resolve(baseline, 'dist', 'index.js');
+    if (existsSync(index))
+      contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
+    else report.note(`TANGOLOG_BASELINE is skipped: there is no ${index}.`);
+  }
+  if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
+  return contenders;
+}
+
+async function inProcess(store: SizeStore, task: SizeTask): Promise<SizeFigures> {
+  const argument = JSON.stringify([store, task]);
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, argument]);
+  return JSON.parse(stdout);
+}
+
+async function measureHistory(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
+  const [onDisk, inMemory, reopened] = [new Samples(), new Samples(), new Samples()];
+  const change = { kind: 'change', changes: sizes.changes } as const;
+  for (const one of all) {
+    using folder = new TrialFolder(tmpdir());
+    const { build } = one;
+    const [used, fresh] = ['used', 'fresh'].map((name) => ({
+      build,
+      directory: join(folder.path, name),
+    }));
+    onDisk.add(one, await inProcess(used, change));
+    await inProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
+    for (let round = 0; round < sizes.rounds; round++) {
+      const { ns } = await inProcess(used, { kind: 'reopen' });
+      const { ns: freshNs } = await inProcess(fresh, { kind: 'reopen' });
+      reopened.add(one, { ns, ratio: ns / freshNs });
+    }
+    if (build === undefined) continue;
+    // An earlier build may not know the option.
+    const historyBytes = one === OWN ? 0 : undefined;
+    inMemory.add(one, await inProcess({ build, historyBytes }, change));
+  }
+  const memory = { name: 'RSS', unit: 'MiB' };
+  report.add({ ...memory, parameters: { place: 'disk' }, ...onDisk.medians('rssMiB') });
+  report.add({ ...memory, parameters: { place: 'memory' }, ...inMemory.medians('rssMiB') });
+  report.add({ name: 'reopen', unit: 'ns', parameters: {}, ...reopened.medians('ns') });
+  report.add({ name: 'reopen, slowdown', unit: '×', parameters: {}, ...reopened.medians('ratio') });
+}
+
+async function measureLoad(
+  all: Contender[],
+  place: 'disk' | 'memory',
+  sizes: Sizes,
+  report: Report,
+): Promise<void> {
+  const samples = new Samples();
+  const records = place === 'disk' ? sizes.recordsOnDisk : sizes.recordsInMemory;
+  for (const one of all.filter(({ build }) => place === 'disk' || build !== undefined)) {
+    using folder = new TrialFolder(tmpdir());
+    const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
+    const msMax = one === OWN ? Number.MAX_SAFE_INTEGER : sizes.peerLoadMs;
+    const task = { kind: 'load', records, first: sizes.firstRecords, msMax } as const;
+    const figures = await inProcess({ build: one.build, directory }, task);
+    samples.add(one, figures);
+    if (figures.records === records) continue;
+    const cause = figures.refused ? 'ERR_LOG_FULL' : 'the time limit';
+    report.note(`${one.name}, ${place}: ${cause} ended the load at ${figures.records} records.`);
+  }
+  const parameters = { place };
+  report.add({ name: 'loaded', unit: '', parameters, ...samples.medians('records') });
+  report.add({ name: 'load', unit: 'records/s', parameters, ...samples.medians('rate') });
+  report.add({ name: 'load, slowdown', unit: '×', parameters, ...samples.medians('slowdown') });
+}
+
+async function measureLoops(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
+  for (const loop of ['setSync', 'transaction', 'get'] as const) {
+    const samples = new Samples();
+    for (let round = 0; round < sizes.rounds; round++) {
+      for (const one of all) {
+        using folder = new TrialFolder(memoryFolder());
+        const directory = one.build === undefined ? join(folder.path, 'store') : undefined;
+        const task = { kind: 'loop', loop, ms: sizes.loopMs } as const;
+        samples.add(one, await inProcess({ build: one.build, directory }, task));
+      }
+    }
+    report.add({ name: loop, unit: 'ops/s', parameters: {}, ...samples.medians('rate') });
+  }
+}
