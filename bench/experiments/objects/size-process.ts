@@ -1,4 +1,4 @@
-/** Takes one measurement of the experiment `size`. The task is its argument, and it prints figures as JSON. */
+/** Takes one measurement of the experiment `size`. Its argument and its output are JSON. */
 import { loadPeer } from '../../stores/peer-packages.ts';
 
 export interface SizeStore {
