@@ -2,7 +2,7 @@
 import { TangoError } from '../actors/tango-error.ts';
 import { nextTurn } from './log/abort.ts';
 import { checkKeys, checkPosition, checkSignal, checkStreams, invalid } from './log/arguments.ts';
-import { Feed, type FeedSource, type Reach } from './log/feed.ts';
+import { type FeedSource, feedIterable, type Reach } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
 import type { Procedure } from './log/procedure.ts';
@@ -42,7 +42,8 @@ export function readEntries(access: LogAccess, options: EntriesOptions): AsyncIt
     signal,
     checkOpen: access.checkOpen,
   };
-  return { [Symbol.asyncIterator]: () => new Feed(access.client, bounds, newSource()) };
+  const { client } = access;
+  return feedIterable(client, bounds, from ?? client.memory.sequencer.trimMark(), newSource);
 }
 
 export interface LogAccess {
@@ -59,6 +60,10 @@ class LogSource implements FeedSource<DataEntry> {
   constructor(access: LogAccess, from: Position | undefined) {
     this.#access = access;
     this.#next = from ?? oldestPosition(access.client);
+  }
+
+  get position(): Position {
+    return this.#next;
   }
 
   async next(reach: Reach): Promise<DataEntry | undefined> {
@@ -79,12 +84,18 @@ class LogSource implements FeedSource<DataEntry> {
 class StreamSource implements FeedSource<DataEntry> {
   readonly #access: LogAccess;
   readonly #readers: readonly StreamReader[];
+  readonly #from: Position;
   /** Every stream is synced up to here. */
   #synced: Position = -1;
 
   constructor(access: LogAccess, streams: readonly StreamId[], from: Position | undefined) {
     this.#access = access;
     this.#readers = streams.map((stream) => new StreamReader(access.client, stream, from));
+    this.#from = from ?? access.client.memory.sequencer.trimMark();
+  }
+
+  get position(): Position {
+    return Math.max(this.#from, Math.min(this.#synced, this.#lowest()));
   }
 
   async next(reach: Reach): Promise<DataEntry | undefined> {

@@ -329,6 +329,20 @@ export class TangoSnapshot {
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     return this.#snapshot.object(type, name, options);
   }
+
+  /**
+   * If `historyBytes` is set, the log keeps what a snapshot needs until this call, or until the snapshot and
+   * its objects are garbage-collected. Afterwards, opening an object or reading a value that is stored in the
+   * log may fail with ERR_TRIMMED. May be called more than once.
+   */
+  close(): void {
+    this.#snapshot.close();
+  }
+
+  /** Calls close(), for `using`. */
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /**

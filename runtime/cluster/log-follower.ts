@@ -18,8 +18,10 @@ import type { OwnBatch } from './etcd/cluster-log.ts';
 /** Between two looks whether threads still need what the others have trimmed, or have made room. */
 const HELD_MS = 5;
 const LOCKED_MS = 0.05;
-/** A log that has been full for this long is trimmed whatever threads hold. */
+/** A log that has been full for this long is trimmed whatever threads hold or pin. */
 const STUCK_MS = 1000;
+/** Pins are ignored once the log fills this share of its limit, as in a log of one process. */
+const PINNED_SHARE_MAX = 7 / 8;
 
 /** Of what has arrived and is not in the log yet. The rest of a long log waits where it is. */
 const ARRIVED_BYTES_MAX = 16 * 2 ** 20;
@@ -52,6 +54,10 @@ export class LogFollower {
   readonly #waiting: (() => void)[] = [];
   readonly #placed: (position: Position, own: OwnBatch | undefined) => void;
   #trimmedTo: Position = 0;
+  /** The positions to which the cluster's log was trimmed and this copy is not yet, ascending. */
+  readonly #pendingTrims = new Line<Position>();
+  /** Pins do not keep this copy from being trimmed up to here. */
+  #unpinnedTo: Position = 0;
   /** The tail at which there was no room, and since when. */
   #full = { tail: -1, sinceMs: 0 };
 
@@ -75,7 +81,9 @@ export class LogFollower {
   }
 
   trimmed(position: Position): void {
-    this.#trimmedTo = Math.max(this.#trimmedTo, position);
+    if (position <= this.#trimmedTo) return;
+    this.#trimmedTo = position;
+    this.#pendingTrims.add(position);
   }
 
   /** Once, before the first play(). */
@@ -106,12 +114,16 @@ export class LogFollower {
     }
   }
 
-  /** Trims what others have trimmed, as far as no thread of this process holds it. False: some of it. */
+  /**
+   * Trims what others have trimmed, unless a thread of this process holds or pins it. False: some is left.
+   */
   *trim(lowestHold = () => this.#lowestHold()): Procedure<boolean> {
     const client = this.#client;
     const end = Math.min(this.#trimmedTo, client.tail());
-    if (client.memory.sequencer.trimMark() >= end) return true;
-    yield* trimPrefix(client, end, lowestHold);
+    this.#passPins();
+    const unpinned = Math.min(end, this.#unpinnedTo);
+    if (client.memory.sequencer.trimMark() < unpinned)
+      yield* trimPrefix(client, unpinned, lowestHold);
     return client.memory.sequencer.trimMark() >= end;
   }
 
@@ -119,9 +131,29 @@ export class LogFollower {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
+  readonly #isAlive = (thread: number): boolean =>
+    this.#client.memory.threads.state(thread) === ThreadState.ALIVE;
+
   #lowestHold(): Position {
     const { views, threads } = this.#client.memory;
-    return views.lowestHold(threads.count, (one) => threads.state(one) === ThreadState.ALIVE);
+    return views.lowestHold(threads.count, this.#isAlive);
+  }
+
+  /**
+   * Admits the pending trims at or below the lowest pin, or all of them if the log is near its limit. The
+   * pin itself is no place to trim to: commits above it may depend on entries below it.
+   */
+  #passPins(): void {
+    const { memory, space } = this.#client;
+    const pending = this.#pendingTrims;
+    const pin =
+      space.used() > PINNED_SHARE_MAX * space.limit
+        ? Infinity
+        : memory.views.lowestPin(memory.threads.count, this.#isAlive);
+    for (let next = pending.first; next !== undefined && next <= pin; next = pending.first) {
+      this.#unpinnedTo = Math.max(this.#unpinnedTo, next);
+      pending.take();
+    }
   }
 
   /**
@@ -135,6 +167,7 @@ export class LogFollower {
     const now = this.#client.context.now();
     if (this.#full.tail !== tail) this.#full = { tail, sinceMs: now };
     const isStuck = now - this.#full.sinceMs > STUCK_MS;
+    if (isStuck) this.#unpinnedTo = this.#trimmedTo;
     yield* this.trim(isStuck ? () => Number.POSITIVE_INFINITY : undefined);
     yield* pause(HELD_MS);
   }

@@ -27,7 +27,7 @@ feeds('one that finds nothing for itself leaves the thread to others', async () 
     if (++looks === 1e5) throw new Error('it looks again and again');
     return found;
   };
-  const delivered = new Feed(busyClient(), bounds, { next }).next();
+  const delivered = new Feed(busyClient(), bounds, { position: 0, next }).next();
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setTimeout(resolve, 1));
   found = 'its own';
   assert.equal(await within(DEADLINE_MS, 'the entry', delivered), { done: false, value: found });

@@ -9,6 +9,7 @@ import { checkKept, keptTail } from './kept.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
 import { isClosing } from './open-gate.ts';
+import { type Pin, pinLog } from './pins.ts';
 import { inTurns } from './turns.ts';
 
 /**
@@ -18,6 +19,8 @@ import { inTurns } from './turns.ts';
 const [PAUSE_MS, PAUSE_MS_MAX] = [1, 25];
 
 export interface FeedSource<T> {
+  /** The lowest position that the source has yet to read. */
+  readonly position: Position;
   /** What comes next within `reach`; undefined: there is nothing now. */
   next(reach: Reach): Promise<T | undefined>;
 }
@@ -37,10 +40,28 @@ export interface FeedBounds {
   readonly checkOpen: () => void;
 }
 
+/** An iterable whose iterators are feeds. It pins the log from `from` on until the first feed takes over. */
+export function feedIterable<T>(
+  client: LogClient,
+  bounds: FeedBounds,
+  from: Position,
+  newSource: () => FeedSource<T>,
+): AsyncIterable<T> {
+  // The function owns the pin, since a caller may keep it without the iterable.
+  const newFeed = (): Feed<T> => {
+    const feed = new Feed(client, bounds, newSource());
+    pin.release();
+    return feed;
+  };
+  const pin = pinLog(client, newFeed, from, bounds.signal);
+  return { [Symbol.asyncIterator]: newFeed };
+}
+
 export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   readonly #client: LogClient;
   readonly #bounds: FeedBounds;
   readonly #source: FeedSource<T>;
+  readonly #pin: Pin;
   readonly #reach = { limit: 0 };
   readonly #delivered = this.#deliver();
   #pauseMs = PAUSE_MS;
@@ -53,6 +74,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#client = client;
     this.#bounds = bounds;
     this.#source = source;
+    this.#pin = pinLog(client, this, source.position, bounds.signal);
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
@@ -81,6 +103,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
 
   #end(): void {
     this.#reach.limit = -1;
+    this.#pin.release();
     this.#goOn();
   }
 
@@ -140,6 +163,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
         const limit = isKept ? Math.min(end, keptTail(this.#client)) : end;
         this.#reach.limit = limit;
         const next = await unlessAborted(this.#source.next(this.#reach), signal);
+        this.#pin.advance(this.#source.position);
         if (next !== undefined) {
           this.#goOn();
           yield next;

@@ -23,6 +23,7 @@ import type { Durability } from './durability.ts';
 import { KeptResults, type OwnStep } from './kept.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
+import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { Settled } from './settled.ts';
 import { inNextTurn, isTurnOver } from './turns.ts';
@@ -70,6 +71,7 @@ export class MailboxLink {
     this.thread = thread;
     const membership = { ...membershipOf(memory), keepsJournalAway: this.#keepsJournalAway };
     this.client = new LogClient({ ...options, link: kind, membership });
+    openPins(this.client, thread);
     this.#host = new ActorHost({
       thread,
       threads: memory.threads,
@@ -254,6 +256,7 @@ export class MailboxLink {
     this.#disk?.ask();
     this.#host.turn();
     this.client.leave();
+    closePins(this.client);
     this.client.counters.detach();
     this.#left = true;
     this.client.flight.end();

@@ -14,8 +14,8 @@ import {
   checkKeys,
   checkPosition,
   checkSignal,
-  Feed,
   type FeedSource,
+  feedIterable,
   invalid,
   isTurnOver,
   type LogClient,
@@ -98,9 +98,7 @@ export function readChanges(world: PastWorld, options: ChangesOptions): AsyncIte
   const signal = checkSignal(options.signal);
   const place = checkPlace(from);
   const bounds = { to, isKept: true, signal, checkOpen: () => gate.check() };
-  const newFeed = (): Feed<Change> =>
-    new Feed(client, bounds, new ChangeSource(world, place, names));
-  return { [Symbol.asyncIterator]: newFeed };
+  return feedIterable(client, bounds, place.position, () => new ChangeSource(world, place, names));
 }
 
 /** The committed records of one entry. */
@@ -128,6 +126,10 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     this.#names = names;
     this.#entries = new CommittedEntries(world.client, from.position, names && this);
     this.#entry = { position: from.position, records: [] };
+  }
+
+  get position(): Position {
+    return this.#entries.position;
   }
 
   async next(reach: Reach): Promise<Change | undefined> {

@@ -13,9 +13,22 @@ import {
   typeNameOf,
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
+import { replacedBy } from '../checkpoints/replaced-range.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
+import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
-import { checkPosition, type Position, takeTurns, unwritten } from '../records/log.ts';
+import { EntryLoader } from '../records/entry-loader.ts';
+import {
+  checkPosition,
+  type LogClient,
+  type Pin,
+  type Position,
+  type Procedure,
+  pinLog,
+  takeTurns,
+  unwritten,
+} from '../records/log.ts';
+import type { LogReference } from '../records/log-reference.ts';
 import type { PastWorld } from './change-feed.ts';
 
 export type { PastWorld };
@@ -24,13 +37,17 @@ export type { PastWorld };
 export interface ObjectsAt {
   readonly position: Position;
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O>;
+  /** Lets the log be trimmed beyond the snapshot. Only matters if `historyBytes` is set. */
+  close(): void;
+  [Symbol.dispose](): void;
 }
 
 /**
  * Every object at one position: all changes in entries below it, and none from it on, so that the objects are
- * consistent with each other. Reads only look at this thread's memory; changes fail with ERR_UNSUPPORTED. A
- * snapshot holds nothing in the log. Once a trim has passed it, opening an object fails with ERR_TRIMMED, and
- * so does reading what an object keeps in the log (values of a map with `values: 'log'`, ledgers).
+ * consistent with each other. Reads only look at this thread's memory; changes fail with ERR_UNSUPPORTED. If
+ * `historyBytes` is set, a snapshot pins the log until it is closed. Once a trim has passed it, opening an
+ * object fails with ERR_TRIMMED, and so does reading what an object keeps in the log (values of a map with
+ * `values: 'log'`, ledgers).
  */
 export class Snapshot implements ObjectsAt {
   static {
@@ -41,12 +58,16 @@ export class Snapshot implements ObjectsAt {
   readonly position: Position;
   readonly #world: PastWorld;
   readonly #directory: Directory;
+  readonly #pin: Pin;
   readonly #views = new Map<string, Promise<unknown>>();
 
   private constructor(world: PastWorld, position: Position, directory: Directory) {
     this.#world = world;
     this.position = position;
     this.#directory = directory;
+    const { client } = world;
+    const pinned = pinsCopy(client) ? client.memory.sequencer.trimMark() : position;
+    this.#pin = pinLog(client, this, pinned);
   }
 
   /** @internal Use `tango.at`. Throws ERR_TRIMMED if neither the log nor a checkpoint reaches back there. */
@@ -56,8 +77,23 @@ export class Snapshot implements ObjectsAt {
     if (position > world.client.tail()) throw unwritten(position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
     const snapshot = new Snapshot(world, position, object);
-    await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
+    try {
+      await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
+      if (pinsCopy(world.client))
+        snapshot.#pin.advance(await world.run(lowestNeeded(world.client, position)));
+    } catch (error) {
+      snapshot.close();
+      throw error;
+    }
     return snapshot;
+  }
+
+  close(): void {
+    this.#pin.release();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   /**
@@ -86,7 +122,9 @@ export class Snapshot implements ObjectsAt {
     checkObject(type, name);
     const entry = this.#directory.find(name);
     const id = entry?.id ?? DIRECTORY_ID;
-    const detached = detachedObject(type, id, name, options, this.#world.updateAt);
+    // Refers to the snapshot, so that its pin lasts as long as the object can read from the log.
+    const updateAt = (at: LogReference) => this.#world.updateAt(at);
+    const detached = detachedObject(type, id, name, options, updateAt);
     if (entry !== undefined) await this.#play(entry, detached.player);
     return detached;
   }
@@ -121,6 +159,21 @@ export class Snapshot implements ObjectsAt {
     await run(past.begin(this.position, since));
     await run(past.playTo(this.position));
   }
+}
+
+/**
+ * Whether pins apply to this process's copy of a cluster's log. The thread that trims the copy knows no
+ * checkpoints, so a snapshot has to pin the lowest position that it reads instead of its own position.
+ */
+function pinsCopy(client: LogClient): boolean {
+  return client.gateway !== undefined && client.memory.sizes.historyBytes !== undefined;
+}
+
+/** The lowest position that the objects at `position` depend on. Throws ERR_TRIMMED. */
+function* lowestNeeded(client: LogClient, position: Position): Procedure<Position> {
+  const loader = new EntryLoader(client);
+  const checkpoint = (yield* checkpointsInLog(client, loader, position)).furthest(position);
+  return checkpoint === undefined ? 0 : yield* replacedBy(client, loader, checkpoint);
 }
 
 /** For an object whose class is not known here: its state is what a checkpoint would have. */

@@ -1,0 +1,123 @@
+/**
+ * The positions that the open feeds and snapshots of one thread need. The thread publishes the lowest one
+ * (view-table.ts), and automatic trims keep the log from there on. Only a log with an explicit `historyBytes`
+ * has pins: otherwise a forgotten feed would make the log of an existing program grow without bound.
+ */
+import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
+import type { ViewTable } from '../../shared-memory/view-table.ts';
+import { whenAborted } from './abort.ts';
+import type { LogAccess } from './log-access.ts';
+import type { Position } from './log-entry.ts';
+
+export interface Pin {
+  /** The owner no longer needs anything below `position`. Ignored if the pin is there already, or beyond. */
+  advance(position: Position): void;
+  /** May be called more than once. */
+  release(): void;
+}
+
+const NO_PIN: Pin = { advance: () => {}, release: () => {} };
+
+const pinsByClient = new WeakMap<LogAccess, ThreadPins>();
+
+/** Call when a thread joins the log. Clears the pin of the previous thread with that index. */
+export function openPins(client: LogAccess, thread: ThreadIndex): void {
+  const { sizes, views } = client.memory;
+  if (sizes.historyBytes !== undefined) pinsByClient.set(client, new ThreadPins(views, thread));
+}
+
+/** Call when the thread leaves, BEFORE its index can have another tenant. */
+export function closePins(client: LogAccess): void {
+  pinsByClient.get(client)?.close();
+  pinsByClient.delete(client);
+}
+
+/** Pins the log from `position` on until release(), until `owner` is garbage-collected, or until an abort. */
+export function pinLog(
+  client: LogAccess,
+  owner: object,
+  position: Position,
+  signal?: AbortSignal,
+): Pin {
+  const pins = pinsByClient.get(client);
+  if (pins === undefined || signal?.aborted) return NO_PIN;
+  return new OpenPin(pins, owner, position, signal);
+}
+
+/** Must not refer to its owner, which could then never be collected. */
+class OpenPin implements Pin {
+  static readonly #abandoned = new FinalizationRegistry<Pin>((pin) => pin.release());
+  readonly #pins: ThreadPins;
+  readonly #stopListening: () => void;
+  /** Infinity once the pin is released. */
+  #position: Position;
+
+  constructor(
+    pins: ThreadPins,
+    owner: object,
+    position: Position,
+    signal: AbortSignal | undefined,
+  ) {
+    this.#pins = pins;
+    this.#position = position;
+    this.#stopListening = whenAborted(signal, this.release.bind(this));
+    pins.add(position);
+    OpenPin.#abandoned.register(owner, this, this);
+  }
+
+  advance(position: Position): void {
+    if (position <= this.#position) return;
+    // Add FIRST, so that the log is never unpinned in between.
+    this.#pins.add(position);
+    this.#pins.remove(this.#position);
+    this.#position = position;
+  }
+
+  release(): void {
+    if (this.#position === Infinity) return;
+    this.#pins.remove(this.#position);
+    this.#position = Infinity;
+    this.#stopListening();
+    OpenPin.#abandoned.unregister(this);
+  }
+}
+
+class ThreadPins {
+  readonly #thread: ThreadIndex;
+  /** The number of pins at each position. Feeds that keep up with the log share a few positions. */
+  readonly #counts = new Map<Position, number>();
+  /** undefined once the thread has left. */
+  #table: ViewTable | undefined;
+  #lowest: Position = Infinity;
+
+  constructor(table: ViewTable, thread: ThreadIndex) {
+    this.#table = table;
+    this.#thread = thread;
+    this.#publish(Infinity);
+  }
+
+  add(position: Position): void {
+    this.#counts.set(position, (this.#counts.get(position) ?? 0) + 1);
+    if (position < this.#lowest) this.#publish(position);
+  }
+
+  remove(position: Position): void {
+    const count = this.#counts.get(position)! - 1;
+    if (count > 0) return void this.#counts.set(position, count);
+    this.#counts.delete(position);
+    if (position !== this.#lowest) return;
+    let lowest = Infinity;
+    for (const other of this.#counts.keys()) lowest = Math.min(lowest, other);
+    this.#publish(lowest);
+  }
+
+  close(): void {
+    this.#publish(Infinity);
+    this.#table = undefined;
+  }
+
+  #publish(lowest: Position): void {
+    this.#lowest = lowest;
+    this.#table?.pin(this.#thread, lowest);
+  }
+}
