@@ -291,6 +291,8 @@ export class Compaction {
     const { sequencer, usage } = client.memory;
     const trimMark = sequencer.trimMark();
     this.#trimAt = usage.total() + this.#garbageMin();
+    // A pin that limits this trim may be gone before tend() has seen it.
+    this.#tended.pin = Math.min(this.#tended.pin, this.history.lowestPin());
     yield* this.history.trim(this.#isTooLong);
     // The disk's free space grows only when the file has recorded the trim.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())

@@ -51,7 +51,8 @@ export class HistoryTrimmer {
       if (!isNewest && isTooLong(checkpoint.limit)) continue;
       if (Math.min(checkpoint.limit, lowestHold()) <= trimMark && !isForced) return;
       const replaced = yield* this.#replacedBy(checkpoint);
-      if (isNewest || !isTooLong(replaced)) return yield* this.#trimTo(replaced);
+      const unpinnedTo = isForced ? 0 : checkpoint.covered;
+      if (isNewest || !isTooLong(replaced)) return yield* this.#trimTo(replaced, unpinnedTo);
     }
   }
 
@@ -87,10 +88,11 @@ export class HistoryTrimmer {
     yield* this.#trimTo(Math.min(position, yield* replacedTo(client, playback.loader)));
   }
 
-  *#trimTo(position: Position): Procedure<void> {
+  /** Trims nothing if a pin below `unpinnedTo` appears while the trim waits for the disk. */
+  *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
     const { client, lowestHold } = this.#world;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;
-    yield* trimPrefix(client, position, lowestHold);
+    yield* trimPrefix(client, position, () => (this.lowestPin() < unpinnedTo ? 0 : lowestHold()));
     for (const record of this.#replaced.keys())
       if (record < position) this.#replaced.delete(record);
   }
