@@ -79,7 +79,8 @@ export class FileReader implements EntryFile {
     const isLoaded = position >= this.#positions[0] && position < this.#end;
     if (!isLoaded && !this.#retry(position, () => this.#tryLoad(position))) return 'trimmed';
     const offset = this.#offsets[countOf(this.#positions, (first) => first <= position) - 1];
-    if (offset === -Absent.JUNK) return 'junk';
+    if (offset === -Absent.JUNK)
+      return !ignoresTrims && this.#isTrimmedAlone(position) ? 'trimmed' : 'junk';
     // A position whose replicas were all lost before it was written counts as trimmed.
     if (offset < 0) return 'trimmed';
     this.#found = offset;
