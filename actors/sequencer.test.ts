@@ -8,6 +8,7 @@ import type { ActorContext } from './actor.ts';
 import { STREAMS_PER_ENTRY_MAX } from './config.ts';
 import { type ActorId, Message, MessageType } from './message.ts';
 import {
+  DISK_FULL,
   type LogCapacity,
   REPLACED,
   SEQUENCER_BUSY,
@@ -269,17 +270,27 @@ sequencer('gives two threads that take its steps one order of positions and stre
   assert.equal(bench.header(bench.next([7])), [7, [1, 0], true]);
 });
 
-sequencer('is full at the limit, save for urgent entries, which stop at theirs', () => {
+sequencer('is full at the last slot, also for urgent entries', () => {
   const bench = new Bench(4, { limit: () => 2 });
   assert.equal([bench.next().outcome, bench.next().outcome], [OK, OK]);
   assert.is(bench.next([7]).outcome, FULL);
   assert.is(bench.memory.tail(), 2);
   assert.is(bench.memory.streamsKnown, 0, 'a refused request adds no stream');
-  const urgent = bench.next([7], URGENT);
-  assert.equal([urgent.outcome, urgent.position], [OK, 2]);
-  assert.is(bench.next([], URGENT).outcome, FULL);
-  assert.is(bench.next().outcome, FULL);
-  assert.is(bench.memory.tail(), 3);
+  assert.is(bench.next([7], URGENT).outcome, FULL);
+  assert.is(bench.memory.tail(), 2);
+});
+
+sequencer('on a full disk grants only urgent entries, and none while appends are paused', () => {
+  const bench = new Bench();
+  bench.memory.grantBelow(100);
+  bench.serveWith(ROOMY);
+  bench.memory.refuse(DISK_FULL);
+  assert.equal([bench.next().outcome, bench.next([], URGENT).outcome], [DISK_FULL, OK]);
+  bench.memory.refuse(0);
+  bench.memory.pauseUntilDurable(1);
+  for (const value of [0, URGENT]) assert.is(bench.next([], value).outcome, SEQUENCER_BUSY);
+  bench.memory.raiseDurableMark(1);
+  assert.is(bench.next().outcome, OK);
 });
 
 sequencer('grants again when a trim has moved the limit', () => {

@@ -118,7 +118,7 @@ lanes(
     assert.equal([bench.sequencer.tail(), bench.sequencer.streamsKnown], [FROM, 0]);
     let appended = 0;
     while (bench.append('x'.repeat(1000)) !== DECLINED) appended++;
-    assert.is(appended, 9, 'three in each chunk but the headroom');
+    assert.is(appended, 12, 'three in each chunk');
     assert.is(bench.sequencer.tail(), FROM + appended);
     assert.is(bench.sequencer.lockOwner(), 0);
   },

@@ -52,19 +52,18 @@ staging('fills a chunk to its last byte', () => {
   assert.is(chunks.chunkOf(anne.take(8)), chunks.chunkOf(first) + 1);
 });
 
-staging('says 0 when the unit has no room, and keeps the headroom for the urgent', () => {
+staging('uses every chunk, and then says 0', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
-  for (let taken = 0; taken < 3; taken++) assert.is.not(anne.take(SIZES.chunkBytes), 0);
+  for (let taken = 0; taken < 4; taken++) assert.is.not(anne.take(SIZES.chunkBytes), 0);
   assert.is(anne.take(64), 0);
-  assert.is.not(anne.take(64), 0);
   assert.is(chunks.freeCount(), 0);
 });
 
 staging('goes on in its chunk after an entry that found no room', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
-  for (let taken = 0; taken < 2; taken++) anne.take(SIZES.chunkBytes);
+  for (let taken = 0; taken < 3; taken++) anne.take(SIZES.chunkBytes);
   const offset = anne.take(64);
   assert.is(anne.take(SIZES.chunkBytes), 0);
   assert.is(anne.take(64), offset + 64);
@@ -73,8 +72,8 @@ staging('goes on in its chunk after an entry that found no room', () => {
 staging('gives its chunk back when the unit is full, once its entries are settled', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
-  const [first] = [0, 1, 2].map(() => anne.take(SIZES.chunkBytes));
-  const last = chunks.chunkOffset(2);
+  const [first] = [0, 1, 2, 3].map(() => anne.take(SIZES.chunkBytes));
+  const last = chunks.chunkOffset(3);
   for (const offset of [first, last]) anne.willPublish(offset, 7);
   assert.is(anne.take(64), 0);
   anne.settle(first);

@@ -132,9 +132,12 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
       checkReadable(log, written, length);
       assert.is((await fillUp(log, length)).size, 0, 'full stays full');
       checkReadable(log, written, length);
-      for (const { chunks, freeChunks } of tango.stats().log.units) {
-        assert.ok(freeChunks >= Math.max(1, Math.floor(chunks / 16)), 'the headroom is free');
-      }
+      const limit = (logBytes * storageUnits) / (options.replicas ?? 2);
+      assert.ok(
+        written.size * length <= (limit * 15) / 16,
+        'a part of the limit stays for objects',
+      );
+      if (length >= 100) assert.ok((written.size + 1) * length > limit / 2, 'the limit is used');
       await emptied(tango, length, `${length} bytes`);
       const again = await fillUp(log, length);
       assert.ok(again.size > 0 || written.size === 1, `${length} bytes fit again`);
@@ -164,7 +167,6 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
 logFull('passes its slots many times over', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 64 });
   const { log } = tango;
-  // 64 KiB have 512 slots.
   let laps = 0;
   for (; (await log.tail()) < 60 * CYCLES; laps++) {
     checkReadable(log, await fillUp(log, 40), 40);
@@ -262,7 +264,6 @@ inLongRun(logFull)('is filled by more threads than it has chunks', async () => {
 });
 
 inLongRun(logFull)('gets the memory of terminated threads back, whatever they held', async () => {
-  // Five chunks of two entries each, one of them headroom.
   const tango = await openLog({ logBytes: 96 * KIB, entryBytesMax: 7000, holeFillMs: 20 });
   const text = 'x'.repeat(6000);
   for (let round = 0; round < VICTIMS; round++) {

@@ -13,6 +13,9 @@ const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
 const STORE = 'runtime/journal/kept-store';
+const WINDOW = 'runtime/journal/window';
+const FILE_READER = 'runtime/journal/file-reader';
+const MISREAD = /a reader finds what was acknowledged/;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** The first images see every mutant that images can see. */
 const FEW = { IMAGES: '4000' };
@@ -66,7 +69,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the next process goes on where the disk ends',
     file: STORE,
-    edits: [['const tail = end.mark + window;', 'const tail = end.mark;']],
+    edits: [['contents, contents.window);', 'contents, 0);']],
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
@@ -84,7 +87,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a store is written before the open is certain',
     file: STORE,
-    edits: [['refill.end(tail);', 'refill.end(tail); upgradeFormat(file);']],
+    edits: [['const tail = memory', 'upgradeFormat(store.file); const tail = memory']],
     seenBy: ['tango-objects/testing/refused-open', /aborted while threads start/],
   },
   {
@@ -189,5 +192,51 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
       ],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],
+  },
+  {
+    what: 'the window mark passes the durable mark',
+    file: WINDOW,
+    edits: [['Math.min(durable,', 'Math.min(Infinity,']],
+    seenBy: [SIMULATION, /only durable positions are evicted/],
+  },
+  {
+    what: 'the window mark is raised after the units have dropped the positions',
+    file: WINDOW,
+    edits: [
+      ['sequencer.raiseWindowMark(position);', ''],
+      ['done: () => { }', 'done: () => sequencer.raiseWindowMark(position)'],
+    ],
+    seenBy: [SIMULATION, MISREAD],
+  },
+  {
+    what: 'a read does not check the window mark again after the units',
+    file: 'runtime/log/look',
+    edits: [["found !== 'entry' && client.isEvicted(position)", 'false']],
+    seenBy: [FILE_READER, 'evicted during the read'],
+  },
+  {
+    what: 'a fill takes a position below the window for trimmed',
+    file: 'runtime/log/chain',
+    edits: [["entry.kind !== 'trimmed' || !client.isEvicted(position)", 'true']],
+    seenBy: [SIMULATION, MISREAD],
+  },
+  {
+    what: 'a page below the window is used without its checksum',
+    file: FILE_READER,
+    edits: [['crc32(bytes) !== page.checksum', 'false']],
+    seenBy: [FILE_READER, 'damaged after it was indexed'],
+  },
+  {
+    what: 'the trim of one entry is ignored below the window',
+    file: FILE_READER,
+    edits: [['mayBeTrimmed && this.#isTrimmedAlone(position)', 'false']],
+    seenBy: [SIMULATION, /a trimmed entry is not read|does not come back/],
+    andBy: [FILE_READER, 'trimmed alone'],
+  },
+  {
+    what: 'the trim of junk is ignored below the window',
+    file: FILE_READER,
+    edits: [['!ignoresTrims && this.#isTrimmedAlone(position)', 'false']],
+    seenBy: [FILE_READER, 'trimmed junk'],
   },
 ];

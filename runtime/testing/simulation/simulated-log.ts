@@ -67,8 +67,10 @@ export interface SimulatedLogOptions
 }
 
 export interface KeptParts {
-  /** Puts what the disk has into a log of its own. A client has to build the sequencer then. */
+  /** Makes the log continue the store on the disk. A client has to build the sequencer then. */
   fill(memory: LogMemory): void;
+  /** Lets the client with this memory read the store's file. */
+  attach(memory: LogMemory, actor: ActorId): void;
   /** A journal for its thread, or its successor. */
   journal(client: LogClient): Actor;
 }
@@ -132,7 +134,7 @@ export class SimulatedLog extends TestLog {
     const id = clientActor(index);
     const watched = notes === undefined ? undefined : this.#watchedMemory(id, notes);
     const paced = isPaced(index);
-    const client = this.#newClient(thread, watched, link ?? links[index % links.length], paced);
+    const client = this.#newClient(id, thread, watched, link ?? links[index % links.length], paced);
     this.clients.push(client);
     this.#options.onClient?.(client, id);
     this.#host(id, client, thread, watched);
@@ -149,7 +151,7 @@ export class SimulatedLog extends TestLog {
     }
     const { kept } = this.#options;
     if (kept === undefined || index !== journalThread(this.memory.sizes)) return;
-    const client = this.#newClient(thread, undefined, 'direct', false);
+    const client = this.#newClient(JOURNAL, thread, undefined, 'direct', false);
     this.#host(JOURNAL, kept.journal(client), thread, undefined);
   }
 
@@ -282,7 +284,7 @@ export class SimulatedLog extends TestLog {
   #addHousekeeper(thread: SimulatedThread): void {
     const { notes } = this.#options;
     const watched = notes === undefined ? undefined : this.#watchedMemory(HOUSEKEEPER, notes);
-    const client = this.#newClient(thread, watched, 'direct', true);
+    const client = this.#newClient(HOUSEKEEPER, thread, watched, 'direct', true);
     this.housekeeping = client;
     this.#options.onClient?.(client, HOUSEKEEPER);
     const monitor = new Monitor({
@@ -295,6 +297,7 @@ export class SimulatedLog extends TestLog {
   }
 
   #newClient(
+    id: ActorId,
     thread: SimulatedThread,
     watched: SimulatedMemory | undefined,
     link: LinkKind,
@@ -302,6 +305,7 @@ export class SimulatedLog extends TestLog {
   ): LogClient {
     const memory =
       watched?.memory ?? (this.#options.sharesViews ? this.memory : new LogMemory(this.buffers));
+    this.#options.kept?.attach(memory, id);
     const { flight, incarnation } = thread;
     return this.newClient({ memory, incarnation, flight, link, paced });
   }

@@ -124,6 +124,8 @@ const SEQUENCER_CHANGES = [
   'resetStreams',
   'raiseTrimMark',
   'raiseDecidedMark',
+  'raiseWindowMark',
+  'pauseUntilDurable',
 ];
 const VIEWS_CHANGES = ['hold', 'release', 'tryTake', 'give'];
 

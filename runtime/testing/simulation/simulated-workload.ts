@@ -39,7 +39,6 @@ const LATE_MS_MAX = 400;
 /** Trimmed memory is reclaimed some time later. */
 const ROOM_MS = 20;
 const HELD_BACK_MS_MAX = 200;
-/** One for entries, besides those for urgent ones. */
 const CHUNKS_LEAST = 3;
 const CHUNKS_PLENTY = 64;
 

@@ -12,10 +12,10 @@ import type { Projection, ProjectionMap } from '../../../actors/projection.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { ClientTimes } from '../../log/client-options.ts';
 import { LogClient, type LogClientOptions } from '../../log/log-client.ts';
-import type { Position } from '../../log/log-entry.ts';
+import { copyEntry, type Position } from '../../log/log-entry.ts';
 import { membershipOf } from '../../log/membership.ts';
 import { repair } from '../../recovery/repair.ts';
-import { heldAt } from './log-scan.ts';
+import { type Held, heldAt } from './log-scan.ts';
 import { type GivenSizes, smallLog } from './small-log.ts';
 
 export interface TestLogOptions extends GivenSizes {
@@ -72,17 +72,29 @@ export class TestLog {
     return there === SlotOutcome.UNWRITTEN;
   }
 
-  /** What each replica holds at `position`, head first: a state, or writer and text of a value. */
+  /**
+   * What each replica holds at `position`, head first: a state, or writer and text of a value. Below the
+   * window, the file is the only replica.
+   */
   at(position: Position): string[] {
+    const { file, sequencer } = this.memory;
+    if (file !== undefined && position < sequencer.windowMark()) {
+      const found = position < sequencer.trimMark() ? 'trimmed' : file.at(position);
+      return [describeHeld(found === 'entry' ? copyEntry(file.reader, position) : found)];
+    }
     const map = this.map();
     const address = map.addressOf(position);
     return map.chainOf(position).map((unit) => this.atAddress(unit, address, position));
   }
 
   atAddress(unit: number, address: number, position: Position): string {
-    const entry = heldAt(this.memory, unit, address, position);
-    if (typeof entry === 'string') return entry;
-    const { thread, sequence } = entry.writer;
-    return `${thread}/${sequence}:${decoder.decode(entry.payload)}`;
+    return describeHeld(heldAt(this.memory, unit, address, position));
   }
+}
+
+/** A state, or the writer and text of an entry. */
+export function describeHeld(held: Held): string {
+  if (typeof held === 'string') return held;
+  const { thread, sequence } = held.writer;
+  return `${thread}/${sequence}:${decoder.decode(held.payload)}`;
 }

@@ -3,14 +3,17 @@
 import { clientActor } from '../../../../actors/actor-ids.ts';
 import { TangoError } from '../../../../actors/tango-error.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import { assert } from '../../../../shared-memory/assert.ts';
 import { trimBelow, trimEntry } from '../../../log/asked-trim.ts';
 import { trimPrefix } from '../../../log/chain.ts';
 import { KeptResults } from '../../../log/kept.ts';
 import type { LogClient } from '../../../log/log-client.ts';
-import type { Position } from '../../../log/log-entry.ts';
+import type { LogEntry, Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';
+import { decidePosition, readPosition } from '../../../log/read.ts';
 import type { Completion } from '../../../log/settled.ts';
 import type { SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
+import { describeHeld } from '../../../testing/simulation/test-log.ts';
 import type { KeptDisk } from './kept-disk.ts';
 import { type KeptHistory, summaryOf } from './kept-history.ts';
 
@@ -19,10 +22,12 @@ const THINK_MS = [3, 3, 15];
 const STREAMS = [1, 2];
 const TEXT_MAX = 100;
 
-type Work = 'append' | 'look' | 'trim' | 'trim below' | 'compact';
+type Work = 'append' | 'look' | 'read' | 'fill' | 'trim' | 'trim below' | 'compact';
 const WORKS: readonly Work[] = [
   ...Array<Work>(7).fill('append'),
   ...Array<Work>(2).fill('look'),
+  ...Array<Work>(2).fill('read'),
+  'fill',
   'trim',
   'trim below',
   ...Array<Work>(2).fill('compact'),
@@ -98,8 +103,17 @@ export class KeptClients {
     const position = this.#random.below(tail + 1);
     if (work === 'append' || tail === 0) return this.#append(client);
     if (work === 'look') return this.#look(client, Math.max(0, tail - 1 - this.#random.below(3)));
-    if (work === 'trim') return this.#trim(client, Math.min(position, tail - 1));
+    if (work === 'read') return this.#read(client, this.#oldPosition(), readPosition);
+    if (work === 'fill') return this.#read(client, this.#oldPosition(), decidePosition);
+    if (work === 'trim') return this.#trim(client, this.#oldPosition());
     this.#trimBelow(client, position, work === 'compact');
+  }
+
+  /** A position below the tail; mostly one that no prefix trim has passed. */
+  #oldPosition(): Position {
+    const { tail, memory } = this.#log;
+    const from = this.#random.chance(0.8) ? Math.min(memory.sequencer.trimMark(), tail - 1) : 0;
+    return from + this.#random.below(tail - from);
   }
 
   /** What an operation ends with, once the disk has all that it depends on. */
@@ -119,7 +133,7 @@ export class KeptClients {
         }),
       failed: (error) =>
         end(() => {
-          if (!(error instanceof TangoError)) throw error;
+          if (!(error instanceof TangoError) || error.code === 'ERR_CORRUPT') throw error;
           this.#log.world.mark(`failed: ${error.code}`);
         }),
     });
@@ -152,6 +166,28 @@ export class KeptClients {
     told.done(held);
   }
 
+  #read(client: number, position: Position, read: typeof readPosition): void {
+    const { world, memory } = this.#log;
+    const wasTrimmed = this.#history.isTrimmed(position);
+    const wasEvicted = position < memory.sequencer.windowMark();
+    const told = this.#completion<string>(client, (held) => {
+      if (held.includes(':')) this.#history.tell(position, held);
+    });
+    const done = (entry: LogEntry): void => {
+      if (this.isOver) return;
+      const held = describeHeld(entry.kind === 'data' ? entry : entry.kind);
+      const trimMark = memory.sequencer.trimMark();
+      this.#history.checkRead(position, held, trimMark);
+      assert(
+        !wasTrimmed || held === 'trimmed',
+        `a trimmed entry is not read: position=${position}`,
+      );
+      if (wasEvicted && position >= trimMark) world.mark(`read from the file: ${entry.kind}`);
+      told.done(held);
+    };
+    this.#run(client, (one) => read(one, position), { done, failed: told.failed });
+  }
+
   #trim(client: number, position: Position): void {
     this.#history.trims(position);
     const told = this.#completion<void>(client, () => this.#history.toldTrimmed(position));
@@ -174,7 +210,7 @@ export class KeptClients {
     });
   }
 
-  #run(client: number, work: (one: LogClient) => Procedure<void>, told: Completion<void>): void {
+  #run<T>(client: number, work: (one: LogClient) => Procedure<T>, told: Completion<T>): void {
     const one = this.#log.clients[client];
     one.run(work(one), told);
   }

@@ -9,13 +9,16 @@ import type { LogMemory } from '../../../../actors/log-memory.ts';
 import type { ActorId } from '../../../../actors/message.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
 import type { World } from '../../../../actors/testing/simulation/world.ts';
+import { assert } from '../../../../shared-memory/assert.ts';
 import type { OwnStep } from '../../../log/kept.ts';
 import type { LogClient } from '../../../log/log-client.ts';
 import { JOURNAL } from '../../../testing/simulation/routes.ts';
 import type { KeptParts } from '../../../testing/simulation/simulated-log.ts';
 import { replace } from '../../../testing/simulation/simulated-memory.ts';
 import { CallerStep } from '../../caller-step.ts';
+import { FileReader } from '../../file-reader.ts';
 import { Journal } from '../../journal.ts';
+import type { ReadableFile } from '../../journal-folder.ts';
 import { beginAppends, fillFrom } from '../../kept-store.ts';
 import { openStore } from '../../store-file.ts';
 import type { StoreShape } from '../../store-shape.ts';
@@ -26,12 +29,22 @@ const SHORTEST_MS = 0.05;
 const LONGEST_MS = 50;
 /** What others see the journal do, beside messages. */
 const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
+/**
+ * The window and the backlog are measured in MiB, and a simulated log has a few KiB. So each byte counts this
+ * many times. With 1, only the number of slots bounds the window.
+ */
+const BYTE_WEIGHTS = [1, 2048, 8192];
 
 export class KeptDisk implements KeptParts {
   /** How often a call takes its time. */
   slowness: number;
   /** How often a thread may still be killed in the middle of such a call. */
   kills = 2;
+  /** Called just before the window mark is raised to `position`. */
+  beforeEviction: (position: number) => void = () => {};
+  byteWeight: number;
+  /** Stays open, like the owner's descriptor. */
+  #file: ReadableFile | undefined;
   readonly #disk: SimulatedDisk;
   readonly #world: World;
   readonly #shape: StoreShape;
@@ -45,6 +58,7 @@ export class KeptDisk implements KeptParts {
     this.#world = world;
     this.#shape = shape;
     this.slowness = random.pick([0, 0.1, 1]);
+    this.byteWeight = random.pick(BYTE_WEIGHTS);
     disk.calls.before = (call) => {
       if (call !== 'write' && call !== 'sync') return;
       const writer = this.#writer;
@@ -66,7 +80,42 @@ export class KeptDisk implements KeptParts {
   fill(memory: LogMemory): void {
     const store = openStore(this.#disk) ?? createStore(this.#disk, this.#shape);
     beginAppends(store, fillFrom(store, memory), memory);
-    store.file.close();
+    this.#file = store.file;
+    memory.file = new FileReader(memory, store.file);
+  }
+
+  attach(memory: LogMemory, actor: ActorId): void {
+    assert(this.#file !== undefined, 'the log was filled');
+    const { sequencer, usage } = memory;
+    const world = this.#world;
+    memory.file = new FileReader(memory, this.#file);
+    replace(
+      usage,
+      'bytesSince',
+      (since) => (position) => Number(since(position)) * this.byteWeight,
+    );
+    replace(
+      usage,
+      'positionBefore',
+      (before) => (bytes) => before(Number(bytes) / this.byteWeight),
+    );
+    replace(sequencer, 'pauseUntilDurable', (pause) => (position) => {
+      world.effect(actor);
+      pause(position);
+      world.mark('appends paused for the disk');
+    });
+    replace(sequencer, 'raiseWindowMark', (raise) => (position) => {
+      this.beforeEviction(Number(position));
+      world.effect(actor);
+      raise(position);
+      assert(
+        sequencer.windowMark() <= sequencer.durableMark(),
+        'only durable positions are evicted',
+      );
+      world.mark('positions evicted');
+      // The thread may also die before it has told the units.
+      world.effect(actor);
+    });
   }
 
   journal(client: LogClient): Actor {

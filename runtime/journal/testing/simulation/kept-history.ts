@@ -43,6 +43,21 @@ export class KeptHistory {
     this.#told.set(position, held);
   }
 
+  /** Whether a trim of this position alone was acknowledged. */
+  isTrimmed(position: Position): boolean {
+    return this.#trimmed.has(position);
+  }
+
+  /** A reader finds what was acknowledged, unless a trim of it has begun. */
+  checkRead(position: Position, found: Held, trimMark: Position): void {
+    const told = this.#told.get(position) ?? found;
+    const isGone = found === 'trimmed' && (position < trimMark || this.#trimming.has(position));
+    assert(
+      isGone || found === told,
+      `a reader finds what was acknowledged: position=${position}, ${told}, ${found}`,
+    );
+  }
+
   summarizes(position: Position, summary: string): void {
     this.#summaries.set(position, summary);
   }
@@ -93,7 +108,10 @@ export class KeptHistory {
     }
     for (const position of this.#trimmed) {
       const isTrimmed = position < trimMark || held.get(position) === 'trimmed';
-      assert(isTrimmed, `what was trimmed does not come back: position=${position}`);
+      assert(
+        isTrimmed,
+        `what was trimmed does not come back: position=${position}, ${held.get(position)}`,
+      );
     }
     for (const [position, seen] of last.held) {
       if (isGone(position) || !isEntry(seen) || held.get(position) === seen) continue;

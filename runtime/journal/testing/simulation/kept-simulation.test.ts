@@ -17,6 +17,11 @@ const HAPPENED = [
   'journal killed while the disk worked',
   'caller killed while the disk worked',
   'failed: ERR_DISK_FAILED',
+  'positions evicted',
+  'appends paused for the disk',
+  'read from the file: data',
+  'read from the file: junk',
+  'read from the file: trimmed',
 ];
 
 const simulation = suite('simulation of a log on disk');

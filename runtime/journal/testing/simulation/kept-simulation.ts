@@ -73,6 +73,13 @@ class Seed {
       links: random.pick([['direct'], ['mailbox'], ['direct', 'mailbox']]),
     });
     this.#history.begin(contentsOf(log));
+    // As a reader on another thread would, between any two steps of an eviction.
+    kept.beforeEviction = (end) => {
+      const { sequencer } = log.memory;
+      for (let position = sequencer.memoryMark(); position < end; position++) {
+        this.#history.checkRead(position, log.at(position).at(-1) ?? 'lost', sequencer.trimMark());
+      }
+    };
     while (log.end(log.run(0, (one) => buildSequencer(one, new Deadline(one)))).kind !== 'done');
     const clients = new KeptClients(log, kept, this.#history, random.fork('clients'), life);
     clients.begin();
