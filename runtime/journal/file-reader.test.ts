@@ -126,11 +126,10 @@ fileReader('reports trimmed junk as trimmed', () => {
   const crashed = new Bench();
   const junk = crashed.append('last') + 1;
   const bench = crashed.restarted();
-  bench.evict(junk + 1);
+  bench.evict(junk);
+  assert.is(bench.read(junk), 'junk');
   bench.trim(junk);
-  for (const one of [bench, bench.restarted()]) {
-    assert.equal([one.read(junk), one.read(junk + 1)], ['trimmed', 'junk']);
-  }
+  for (const one of [bench, bench.restarted()]) assert.is(one.read(junk), 'trimmed');
 });
 
 fileReader.run();
