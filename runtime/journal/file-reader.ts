@@ -128,11 +128,12 @@ export class FileReader implements EntryFile {
 
   /** Reads the first header of each segment. Unless `isFull`, skips segments that are known to be in use. */
   #list(isFull: boolean): void {
-    const { sequencer } = this.#memory;
+    const { sequencer, sharedFile } = this.#memory;
     const { segmentBytes } = this.#shape;
     // BEFORE the reads.
     const durable = sequencer.durableMark();
     const trimMark = sequencer.trimMark();
+    const trimsBatch = sharedFile.trimsBatch();
     const inUse = isFull ? [] : this.#segments.filter(({ first }) => first > trimMark);
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
@@ -143,7 +144,8 @@ export class FileReader implements EntryFile {
       const segment = known.get(index);
       const batch = segment ? undefined : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
       if (segment) segments.push(segment);
-      else if (batch && batch.first < durable)
+      // A durable batch that only records trims begins at the durable mark.
+      else if (batch && (batch.first < durable || batch.number <= trimsBatch))
         segments.push(new SegmentIndex(index, batch, segmentBytes, this.#batches.displacement));
     }
     this.#segments = segments.sort((a, b) => a.number - b.number);
