@@ -33,7 +33,7 @@ const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
  * The window and the backlog are measured in MiB, and a simulated log has a few KiB. So each byte counts this
  * many times. With 1, only the number of slots bounds the window.
  */
-const BYTE_WEIGHTS = [1, 2048, 8192];
+const BYTE_WEIGHTS = [1, 2048, 65_536];
 
 export class KeptDisk implements KeptParts {
   /** How often a call takes its time. */
