@@ -132,4 +132,15 @@ fileReader('reports trimmed junk as trimmed', () => {
   for (const one of [bench, bench.restarted()]) assert.is(one.read(junk), 'trimmed');
 });
 
+fileReader('finds a trim in a segment that holds no position yet', () => {
+  const bench = new Bench();
+  const positions = Array.from({ length: 40 }, () => bench.append('entry'));
+  bench.evict(positions[39]);
+  // Each trim is a batch of its own. Together they are larger than a segment.
+  for (const position of positions) {
+    bench.trim(position);
+    assert.is(bench.read(position), 'trimmed');
+  }
+});
+
 fileReader.run();

@@ -167,8 +167,9 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
 logFull('passes its slots many times over', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 64 });
   const { log } = tango;
+  // 64 KiB have 1,024 slots.
   let laps = 0;
-  for (; (await log.tail()) < 60 * CYCLES; laps++) {
+  for (; (await log.tail()) < 120 * CYCLES; laps++) {
     checkReadable(log, await fillUp(log, 40), 40);
     await emptied(tango, 40, `lap ${laps}`);
   }

@@ -69,7 +69,10 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'the next process goes on where the disk ends',
     file: STORE,
-    edits: [['contents, contents.window);', 'contents, 0);']],
+    edits: [
+      ['contents, contents.window);', 'contents, 0);'],
+      ['i < window;', 'false;'],
+    ],
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
@@ -238,5 +241,11 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     file: FILE_READER,
     edits: [['!ignoresTrims && this.#isTrimmedAlone(position)', 'false']],
     seenBy: [FILE_READER, 'trimmed junk'],
+  },
+  {
+    what: 'a segment with nothing but trims is ignored below the window',
+    file: FILE_READER,
+    edits: [['batch.number <= trimsBatch', 'false']],
+    seenBy: [FILE_READER, 'holds no position yet'],
   },
 ];
