@@ -16,6 +16,8 @@ const STORE = 'runtime/journal/kept-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
+const WRITE = 'writeWhole(this.file, bytes, place);';
+const SYNC = `${WRITE}\n        this.file.sync();`;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** The first images see every mutant that images can see. */
 const FEW = { IMAGES: '4000' };
@@ -24,7 +26,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a batch is not synced',
     file: WRITER,
-    edits: [['this.file.sync();', '']],
+    edits: [[SYNC, WRITE]],
     seenBy: [SIMULATION, LOST],
   },
   {
@@ -53,7 +55,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a sync that has failed is tried again',
     file: WRITER,
-    edits: [['this.file.sync();', 'try { this.file.sync(); } catch { this.file.sync(); }']],
+    edits: [[SYNC, `${WRITE} try { this.file.sync(); } catch { this.file.sync(); }`]],
     seenBy: [
       SIMULATION,
       /the store is damaged|what was told is there|no position is given twice/,
