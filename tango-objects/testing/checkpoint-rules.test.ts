@@ -358,6 +358,21 @@ rules(
   },
 );
 
+rules('commits in the history are judged by the checkpoints of their time', async () => {
+  const { tango, keeper, writer } = await world();
+  const before = writer.write(updateOf(A, 1, 'x'));
+  const committed = writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
+  await keeper.checkpoint();
+  const aborted = writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 10)));
+  await keeper.checkpoint();
+  await keeper.checkpoint();
+  // A new thread has read no checkpoint yet.
+  const reader = await logs.attach(tango);
+  assert.is(await inHistory(reader, committed + 1), 1);
+  assert.is(await inHistory(reader, aborted + 1), 1);
+  assert.is(await inFeed(reader, before), 1);
+});
+
 /** Another thread writes a checkpoint of all that there is, and trims what it replaces. */
 function overtake({ tango, writer }: World, b: number): void {
   const covered = tango.log.tailSync();

@@ -16,7 +16,8 @@ const RECORDS = 'runtime/objects/records/records';
 const JUDGE = 'runtime/objects/playback/judge';
 const READ_SET = 'runtime/objects/records/read-set';
 const CHECKPOINTER = 'runtime/objects/checkpoints/checkpointer';
-const COMPACTION = 'runtime/objects/checkpoints/compaction';
+const DATA_LIMIT = 'runtime/objects/checkpoints/data-limit';
+const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
 const PLAYBACK = 'runtime/objects/playback/playback';
 const LARGE = 'runtime/objects/records/large-record';
 const FEED = 'runtime/objects/history/change-feed';
@@ -183,14 +184,26 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a view that begins late does not know the checkpoints before its own',
     file: PLAYBACK,
-    edits: [['this.judge.learnAll(all);', '']],
+    edits: [['this.judge.learnAll(all);', '', 'everywhere']],
     seenBy: [CHECKPOINTS, 'holds on behind the mark'],
   },
   {
     what: 'a feed does not know the checkpoints below it',
     file: FEED,
-    edits: [['this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader));', '']],
+    edits: [['this.#judge.learnAll(yield* checkpointsInLog(', 'void (yield* checkpointsInLog(']],
     seenBy: [CHECKPOINTS, 'holds on behind the mark'],
+  },
+  {
+    what: 'a position in the history is judged by the recent checkpoints alone',
+    file: 'runtime/objects/playback/checkpoints-in-log',
+    edits: [['return isEnough ? recent :', 'return true ? recent :']],
+    seenBy: [CHECKPOINTS, 'by the checkpoints of their time'],
+  },
+  {
+    what: 'a feed in the history is judged by the recent checkpoints alone',
+    file: FEED,
+    edits: [['this.#loader, this.#position));', 'this.#loader));']],
+    seenBy: [CHECKPOINTS, 'by the checkpoints of their time'],
   },
   {
     what: 'what a checkpoint tells of commits is not used',
@@ -244,19 +257,16 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a trim takes no notice of what is held',
-    file: CHECKPOINTER,
-    edits: [['trimPrefix(client, limit, lowestHold)', 'trimPrefix(client, limit)']],
+    file: TRIMMER,
+    edits: [['trimPrefix(client, position, lowestHold)', 'trimPrefix(client, position)']],
     seenBy: [CHECKPOINTS, 'held after the checkpoint'],
   },
   {
     what: 'a trim goes up to what was played, and no limit aborts what it has passed',
-    file: CHECKPOINTER,
+    file: TRIMMER,
     edits: [
-      [
-        'const replaced = yield* replacedTo(client, this.#world.playback.loader);',
-        'const replaced = this.#world.playback.position;',
-      ],
-      ['trimPrefix(client, limit, lowestHold)', 'trimPrefix(client, limit)'],
+      ['yield* replacedTo(client, playback.loader)', 'playback.position'],
+      ['trimPrefix(client, position, lowestHold)', 'trimPrefix(client, position)'],
     ],
     seenBy: [CHECKPOINTS, 'a snapshot that is held is kept'],
   },
@@ -297,19 +307,10 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [CHECKPOINTS, 'overtaken while it reads'],
   },
   {
-    what: 'a change is appended without room for the checkpoint after it',
-    file: COMPACTION,
-    edits: [
-      ['const states = this.#statesNow() + bytes;', 'const states = 0;'],
-      ['this.#used > this.#room.bytes * WATCHED_PART', 'false'],
-    ],
+    what: 'the data may grow beyond its limit',
+    file: DATA_LIMIT,
+    edits: [['bytes > 0 && used + bytes > max', 'false']],
     seenBy: [BOUNDED, '200 times 2000 bytes in a log of 262144 are refused, direct'],
-  },
-  {
-    what: 'what was changed while a checkpoint was written is no growth',
-    file: COMPACTION,
-    edits: [['Math.min(this.#grown, this.#grownAtMark + states)', 'this.#grown']],
-    seenBy: ['runtime/objects/checkpoints/compaction', 'while a checkpoint was written'],
   },
   {
     what: 'what names so many parts that it does not fit is no change',
@@ -318,9 +319,9 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [BOUNDED, '60 times 60 '],
   },
   {
-    what: 'what makes states smaller is refused as well',
-    file: COMPACTION,
-    edits: [['if (!isFitting && !isFreeing)', 'if (true)']],
+    what: 'a change that frees data is refused as well',
+    file: DATA_LIMIT,
+    edits: [['bytes > 0 && used + bytes > max', 'used + change.bytes > max']],
     seenBy: [BOUNDED, 'can be made smaller'],
   },
   {

@@ -83,12 +83,13 @@ function straightOn(buffers: LogBuffers): Straight {
   session.hold(session.take());
   const playback = { position: 0, tryPlayTo: () => true, tryPlayOwn: () => [] };
   const requests = new CheckpointRequests(client, new EntryLoader(client), true);
-  const compaction = { isBusy: false, asksAgainAt: { bytes: Infinity, appends: Infinity } };
+  const compaction = { isBusy: false, checksAgainAt: { bytes: Infinity, appends: Infinity } };
   return new Straight({
     client,
     session,
     playback,
     compaction,
+    limit: { isNear: () => false },
     link: new BareLink(client, WRITER),
     gate: new OpenGate(memory.threads),
     directory: { drops: 0 },

@@ -1,4 +1,4 @@
-/** More rules that mutants.test.ts breaks: room, values in the log, history, objects. */
+/** More rules that mutants.test.ts breaks: values in the log, history, objects. */
 import type { SeenMutation } from '../../runtime/testing/simulation/mutant-copy.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
 import { MAP_MUTANTS } from './map-mutants.ts';
@@ -315,9 +315,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'no value is moved',
     file: CHECKPOINTER,
-    edits: [
-      ['const relocates = attempt === 0 && this.#relocatesBelow > 0;', 'const relocates = false;'],
-    ],
+    edits: [['attempt === 0 && mayRelocate', 'false']],
     seenBy: [REFERENCES, 'one turn and one transaction'],
   },
   {

@@ -35,7 +35,7 @@ export interface ObjectHostOptions {
   readonly thread: ThreadIndex;
   readonly findings: CommonFindings;
   readonly hosted: readonly ObjectId[];
-  /** Part of the memory in use at which it compacts; 0: never. */
+  /** The option `compaction.trigger`; 0: there is no compaction. */
   readonly compactAt: number;
   /** Whether it can make views of objects that it does not host. */
   readonly knowsAll: boolean;
@@ -77,6 +77,7 @@ export class ObjectHost {
     }
     if (knowsAll) parts.hosted.detached = (object) => new ListView(object, this.#watcher(''));
     this.#watchPlayback(parts.listener);
+    this.#watchCompaction();
     for (const object of options.hosted) {
       const view = new ListView(object, this.#watcher('checkpoint jumped over'));
       this.views.set(object, view);
@@ -140,8 +141,13 @@ export class ObjectHost {
     });
     const views = OBJECTS.map((object) => new ListView(object, this.#watcher('history restored')));
     for (const view of views) past.host(view.object, view);
+    const { sequencer, usage } = this.client.memory;
+    const stateStart = usage.stateStart();
     if (fromCheckpoint) yield* past.begin(position);
     yield* past.playTo(position);
+    if (fromCheckpoint && stateStart > sequencer.trimMark()) {
+      this.#options.mark(`read ${position < stateStart ? 'below' : 'above'} the state start`);
+    }
     for (const { object, digest } of views) {
       this.#options.findings.looked(object, past.position, digest);
     }
@@ -165,8 +171,8 @@ export class ObjectHost {
       const before = views.owner(right as 0 | 1);
       const isTaken = tryTake(right, ...rest);
       const isOthers = before !== 0 && before !== client.incarnation;
-      if (isTaken && isOthers && !client.membership.lives(before)) {
-        mark('right taken over from the dead');
+      if (isTaken && isOthers) {
+        mark(`right taken over from the ${client.membership.lives(before) ? 'living' : 'dead'}`);
       }
       return isTaken;
     });
@@ -205,6 +211,19 @@ export class ObjectHost {
           error instanceof Error && 'position' in error && error.position !== undefined;
         completion.failed(error);
       },
+    };
+  }
+
+  #watchCompaction(): void {
+    const { counters, memory } = this.client;
+    const { compaction } = this.parts;
+    const { mark } = this.#options;
+    const run = compaction.run.bind(compaction);
+    compaction.run = function* () {
+      const [checkpoints, trimMark] = [counters.checkpoints, memory.sequencer.trimMark()];
+      yield* run();
+      if (counters.checkpoints > checkpoints) mark('checkpoint during compaction');
+      if (memory.sequencer.trimMark() > trimMark) mark('trim during compaction');
     };
   }
 

@@ -236,7 +236,7 @@ export class SimulatedObjectClients {
       case 'checkpoint':
         // Another thread may take the right over, and trim.
         return random.chance(0.5)
-          ? run(host.parts.checkpointer.checkpoint())
+          ? run(host.parts.compaction.checkpoint())
           : run(host.parts.checkpointer.cover(tail), true);
       case 'forget':
         return run(host.parts.compaction.history.forget(random.below(tail + 2)));

@@ -46,6 +46,9 @@ const LATE_MS_MAX = 400;
 const CHUNK_BYTES = 2048;
 const CHUNKS_PLENTY = 64;
 const CHUNKS_LEAST = 8;
+/** Values of `logBytes` as shares of a unit. A checkpoint may take the log to 1.5 times its limit. */
+const LIMIT_SHARES = [1 / 16, 1 / 8, 1 / 4, Number.POSITIVE_INFINITY];
+const LIMIT_BYTES_MIN = 4 * CHUNK_BYTES;
 
 interface Shape extends SimulatedLogOptions {
   readonly clients: number;
@@ -82,6 +85,7 @@ function drawShape(random: Random): Shape {
   const links: LinkKind[][] = [['mailbox'], ['direct'], ['mailbox', 'direct']];
   const isPaced = random.chance(0.8);
   const slow = random.fork('slow');
+  const chunks = random.chance(0.3) ? CHUNKS_LEAST + random.below(8) : CHUNKS_PLENTY;
   return {
     chains: 1 + random.below(2),
     replicas: random.chance(0.1) ? 1 : 2 + random.below(2),
@@ -89,7 +93,8 @@ function drawShape(random: Random): Shape {
     spares: random.chance(0.8) ? 1 + random.below(4) : 0,
     actorThreads: 2 + random.below(4),
     slots: random.chance(0.2) ? 64 : 256,
-    chunks: random.chance(0.3) ? CHUNKS_LEAST + random.below(8) : CHUNKS_PLENTY,
+    chunks,
+    logBytes: Math.max(LIMIT_BYTES_MIN, random.pick(LIMIT_SHARES) * chunks * CHUNK_BYTES),
     chunkBytes: CHUNK_BYTES,
     // Some know nothing, and some forget soon.
     verdicts: random.pick([0, 0, 4, 1024]),
@@ -142,6 +147,8 @@ class Seed {
       onClient: observer.onClient,
     });
     observer.watch(this.#log);
+    // Uses up the one warning about data near its limit, which would be printed.
+    this.#log.memory.views.mayWarn();
     this.#log.onExited = (id) => this.#exited(id);
     this.#invariants = new Invariants(this.#log);
     this.#chaos = new Chaos(this.#log, observer, plan, random);
