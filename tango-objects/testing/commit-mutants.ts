@@ -12,6 +12,7 @@ import type { SeenMutation } from '../../runtime/testing/simulation/mutant-copy.
 const COMMITS = 'tango-objects/testing/commit-rules';
 const CHECKPOINTS = 'tango-objects/testing/checkpoint-rules';
 const BOUNDED = 'tango-objects/testing/bounded-log';
+const COMPACTION = 'tango-objects/testing/compaction-rules';
 const RECORDS = 'runtime/objects/records/records';
 const JUDGE = 'runtime/objects/playback/judge';
 const READ_SET = 'runtime/objects/records/read-set';
@@ -310,7 +311,19 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'the data may grow beyond its limit',
     file: DATA_LIMIT,
     edits: [['bytes > 0 && used + bytes > max', 'false']],
-    seenBy: [BOUNDED, '200 times 2000 bytes in a log of 262144 are refused, direct'],
+    seenBy: [COMPACTION, 'may take 45 %'],
+  },
+  {
+    what: 'a trim leaves no history',
+    file: TRIMMER,
+    edits: [['history >= this.#historyBytes &&', '']],
+    seenBy: [COMPACTION, 'leaves historyBytes'],
+  },
+  {
+    what: 'the history is kept although the log is at its limit',
+    file: TRIMMER,
+    edits: [['*trim(isTooLong) {', '*trim(isTooLong) { isTooLong = () => false;']],
+    seenBy: [COMPACTION, 'gives way to the limit'],
   },
   {
     what: 'what names so many parts that it does not fit is no change',
@@ -322,7 +335,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'a change that frees data is refused as well',
     file: DATA_LIMIT,
     edits: [['bytes > 0 && used + bytes > max', 'used + change.bytes > max']],
-    seenBy: [BOUNDED, 'can be made smaller'],
+    seenBy: [COMPACTION, 'overwrites and deletions'],
   },
   {
     what: 'a large record that has aborted is made whole',
