@@ -14,12 +14,7 @@
 
 import { crc32 } from 'node:zlib';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
-import {
-  footprintMax,
-  type LogSizes,
-  NOMINAL_LOG_BYTES,
-  nominalBytes,
-} from '../../actors/log-memory.ts';
+import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
@@ -78,13 +73,7 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
   };
 }
 
-/** The remembered limit; Infinity: none. In format 1, only a value other than the old default was chosen. */
-export function limitOf({
-  logBytes,
-  hasLimit = logBytes !== NOMINAL_LOG_BYTES,
-}: Pick<StoreShape, 'logBytes' | 'hasLimit'>): number {
-  return hasLimit ? logBytes : Number.POSITIVE_INFINITY;
-}
+export { limitOf };
 
 /**
  * The sizes that a store needs once it is opened with `sizes`, or undefined if its `shape` is large enough.
@@ -110,7 +99,7 @@ export function encodeShape(shape: StoreShape): Uint8Array {
 }
 
 /** Throws ERR_UNSUPPORTED for a later format, ERR_CORRUPT for what is no store, or is damaged. */
-export function readHeader(file: JournalFile, name: string): StoreHeader {
+export function readHeader(file: Pick<JournalFile, 'read'>, name: string): StoreHeader {
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
