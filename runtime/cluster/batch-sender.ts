@@ -6,6 +6,7 @@
  * Several batches are under way at once, but never two with entries of one thread: those keep their order.
  */
 import { clientThreadOf } from '../../actors/actor-ids.ts';
+import { nominalBytes } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
@@ -124,8 +125,9 @@ export class BatchSender {
 
   send(): void {
     while (this.#log !== undefined && this.#underWay.size < BATCHES_MAX) {
-      const { logBytes, entryBytesMax } = this.#client.memory.sizes;
-      const most = Math.max(logBytes * BATCH_PART, 2 * entryBytesMax);
+      const { sizes, usage } = this.#client.memory;
+      const logBytes = nominalBytes({ logBytes: usage.limit() });
+      const most = Math.max(logBytes * BATCH_PART, 2 * sizes.entryBytesMax);
       const batch = this.#next(Math.min(most, this.#log.batchBytesMax, this.#bytesMax));
       if (batch.length === 0) return;
       this.#sendBatch(this.#log, batch);

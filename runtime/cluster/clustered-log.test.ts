@@ -8,7 +8,8 @@ import { ETCD_VERSION, EtcdCluster } from './testing/etcd-cluster.ts';
 
 const clusteredLog = suite('clustered log');
 
-const SIZES = { entryBytesMax: 65_536, logBytes: 268_435_456, backpointers: 4 };
+const SIZES = { entryBytesMax: 65_536, logBytes: Infinity, backpointers: 4 };
+const OLD_DEFAULT = 268_435_456;
 const USUAL = { ...SIZES, storageUnits: 2 };
 
 let cluster: EtcdCluster;
@@ -46,7 +47,14 @@ if (ETCD_VERSION === undefined) {
 test('a new log keeps its sizes, also those that no option has named', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...USUAL, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
-  assert.equal(meta, { format: 2, ...SIZES, backpointers: 8, chains: 1 });
+  assert.equal(meta, {
+    format: 2,
+    ...SIZES,
+    logBytes: OLD_DEFAULT,
+    hasLimit: false,
+    backpointers: 8,
+    chains: 1,
+  });
   const { logBytes } = USUAL;
   assert.equal(await sizesWith('new', { logBytes }), { ...USUAL, backpointers: 8 });
   assert.is(await sizesWith('new', { backpointers: 4 }), 'ERR_INVALID_ARGUMENT');
@@ -57,7 +65,31 @@ test('a log that was begun without sizes has those that were usual then', async 
   await admin.put('unsaid/log/base', '{"revision":0,"position":0,"batches":0}');
   assert.equal(await sizesWith('unsaid'), USUAL);
   assert.equal(await sizesWith('unsaid', USUAL), USUAL);
-  assert.is(await sizesWith('unsaid', { logBytes: 2 ** 26 }), 'ERR_INVALID_ARGUMENT');
+  assert.is(await sizesWith('unsaid', { entryBytesMax: 4096 }), 'ERR_INVALID_ARGUMENT');
+});
+
+test('a log of format 1 has a limit unless its logBytes is the old default', async () => {
+  for (const [logBytes, limit] of [
+    [OLD_DEFAULT, Infinity],
+    [2 ** 26, 2 ** 26],
+  ]) {
+    const prefix = `old-${logBytes}`;
+    await admin.put(`${prefix}/meta`, JSON.stringify({ format: 1, logBytes }));
+    await admin.put(`${prefix}/log/base`, '{"revision":0,"position":0,"batches":0}');
+    assert.equal(await sizesWith(prefix, { logBytes }), { ...USUAL, logBytes });
+    assert.equal(await sizesWith(prefix), { ...USUAL, logBytes: limit });
+  }
+});
+
+test('the old default is a limit when it is given for a new log', async () => {
+  await sizesWith('chosen', { logBytes: OLD_DEFAULT });
+  assert.equal(await sizesWith('chosen'), { ...USUAL, logBytes: OLD_DEFAULT });
+});
+
+test('of processes that raise the limit at once, the largest value wins', async () => {
+  await sizesWith('race', { logBytes: 2 ** 20 });
+  await Promise.all([22, 25, 21, 24, 23].map((bits) => sizesWith('race', { logBytes: 2 ** bits })));
+  assert.equal(await sizesWith('race'), { ...USUAL, logBytes: 2 ** 25 });
 });
 
 test('the log has as much room in each process, whatever its number of replicas', async () => {

@@ -13,6 +13,8 @@ import type { ShapeCheck } from './etcd/prefix.ts';
 /** Structured-cloneable: what the gateway's thread needs to speak for this process. */
 export interface ClusterMembership extends ClusterOptions {
   readonly process: number;
+  /** The log has no limit, and this process applies its own `logBytes`. */
+  readonly hasOwnLimit?: boolean;
 }
 
 const SESSION_MS_MIN = 1000;
@@ -25,8 +27,9 @@ export function checkClustered(options: OpenOptions): void {
 }
 
 /**
- * The result is what openWith() needs. Options, memory and the signal are checked BEFORE the log is created
- * or upgraded, so that a refusal leaves etcd as it was. After such a change the signal no longer counts.
+ * The result is what openWith() needs. Options, memory and the signal are checked BEFORE the log is created,
+ * upgraded or given a higher limit, so that a refusal leaves etcd as it was. After such a change the signal
+ * no longer counts.
  */
 export async function joinLog(options: OpenOptions) {
   const { etcd, sessionTimeoutMs, ...usual } = checkUsual(options);
@@ -37,9 +40,10 @@ export async function joinLog(options: OpenOptions) {
   let { signal } = options;
   let prepared: { readonly sizes: OpenOptions; readonly buffers: LogBuffers } | undefined;
   const prepare: ShapeCheck = (
-    { logBytes, entryBytesMax, backpointers, chains = 1 },
+    { logBytes: limit, entryBytesMax, backpointers, chains = 1 },
     willChange,
   ) => {
+    const logBytes = Math.min(limit, usual.logBytes);
     const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
     // It is called again if another process was faster.
@@ -52,7 +56,7 @@ export async function joinLog(options: OpenOptions) {
   assert(prepared !== undefined, 'a process that has joined has prepared its memory');
   const numbered = firstIncarnation(processAfter(shape.processesBefore ?? 0, process));
   return {
-    cluster: { etcd, sessionTimeoutMs, process },
+    cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: usual.logBytes < shape.logBytes },
     options: { ...options, ...prepared.sizes, signal },
     buffers: prepared.buffers,
     fill: ({ threads }: LogMemory): undefined => void threads.numberFrom(numbered),

@@ -68,7 +68,7 @@ export function gatewayOn(
     host?.flush();
     if (host === undefined || host.untilTimer() < SOON_MS) memory.threads.ring(thread);
   };
-  const gateway = new Gateway(client, wake);
+  const gateway = new Gateway(client, wake, cluster.hasOwnLimit);
   const opened = openClusterLog(cluster, cluster.process);
   const finish = (): void => {
     opened.then((log) => log.close()).catch(() => {});
@@ -89,6 +89,8 @@ export class Gateway implements Actor, ClusterListener {
   readonly role = 'gateway';
   readonly #client: LogClient;
   readonly #wake: () => void;
+  /** See ClusterMembership. */
+  readonly #hasOwnLimit: boolean;
   readonly #answers = new Answers();
   readonly #sender: BatchSender;
   readonly #follower: LogFollower;
@@ -106,8 +108,9 @@ export class Gateway implements Actor, ClusterListener {
   readonly #waiting = new Conditions();
 
   /** `wake` wakes the thread, and flushes the messages that were sent between its turns. */
-  constructor(client: LogClient, wake: () => void) {
+  constructor(client: LogClient, wake: () => void, hasOwnLimit = false) {
     this.#client = client;
+    this.#hasOwnLimit = hasOwnLimit;
     this.#wake = wake;
     this.#sender = new BatchSender(client, this.#answers, wake);
     this.#follower = new LogFollower(client, (position, own) => {
@@ -218,6 +221,10 @@ export class Gateway implements Actor, ClusterListener {
     }
     this.#client.memory.processes?.setLiving(living);
     this.#ended.heard(alive.get(log.process) ?? '');
+  }
+
+  limitRaised(logBytes: number): void {
+    if (!this.#hasOwnLimit) this.#client.memory.usage.setLimit(logBytes);
   }
 
   livesUntil(untilMs: number): void {

@@ -26,6 +26,7 @@ import { inParts } from './etcd/catch-up.ts';
 import type { CopiedLog } from './etcd/copied-log.ts';
 import { copyLog } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
+import { checkFitsCluster, limitAfterMove } from './move-limits.ts';
 
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 4096;
@@ -82,6 +83,7 @@ export async function migrate(
 async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise<void> {
   const { client, holds } = log;
   const { counters, sequencer, sizes, threads } = client.memory;
+  const logBytes = limitAfterMove(client.memory);
   const { trims } = counters.sum();
   let held = sequencer.trimMark();
   holds.hold(held);
@@ -92,6 +94,8 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     /** Positions that were already trimmed when they were copied. */
     const trimmed: Position[] = [];
     const copyTo = async (end: Position): Promise<void> => {
+      // In every round, since other threads keep appending.
+      checkFitsCluster(client, first);
       while (next < end) {
         const entries = await log.run(entriesFrom(client, next, end, trimmed));
         // AFTER the entries were read. The application's own trims ignore the hold.
@@ -119,7 +123,7 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
       await copyTo(client.tail());
       // The check scans the log while all writers wait.
       if (counters.sum().trims !== trims) await log.run(checkNoneTrimmedSince(client, trimmed));
-      const { logBytes, entryBytesMax, backpointers } = sizes;
+      const { entryBytesMax, backpointers } = sizes;
       const processesBefore = processOf(threads.numbered());
       const chains = client.map.active.extents.length;
       const shape = { logBytes, entryBytesMax, backpointers, chains, processesBefore };

@@ -4,7 +4,7 @@ import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
-import { BASE_FIELDS, type Base, type BatchName, fromValue } from './log-keys.ts';
+import { BASE_FIELDS, type Base, type BatchName, decodeMeta, fromValue } from './log-keys.ts';
 import type { Message } from './protobuf.ts';
 
 /** Keys in an answer: etcd looks up their values too, though it does not send them. */
@@ -34,6 +34,8 @@ interface Contents {
   /** How many there have ever been. */
   readonly batches: number;
   readonly alive: ReadonlyMap<number, string>;
+  /** Undefined if the limit was never raised. */
+  readonly raisedLimit: number | undefined;
   /** In order, with those that are trimmed but not deleted; undefined if nothing is new. */
   readonly kept: readonly KeptBatch[] | undefined;
 }
@@ -51,17 +53,22 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
   const page = { range: { ...keys.batches, limit: PAGE_KEYS, keysOnly: true } };
   const success = [
     { range: { key: keys.base } },
-    { range: { key: keys.head, keysOnly: true } },
+    // `head`, and `limit` if the limit was ever raised. A transaction may be limited to four operations.
+    { range: { key: keys.head, rangeEnd: `${keys.limit}\0` } },
     { range: keys.living },
     page,
   ];
   const { header, responses } = await client.call(TXN, { success }, { isHeld: false });
-  const [base, head, living, first] = responses.map(({ range }) => range!);
+  const [base, marks, living, first] = responses.map(({ range }) => range!);
   const revision = header!.revision;
+  const [head, limit] = [keys.head, keys.limit].map((key) =>
+    marks.kvs.find((one) => one.key === key),
+  );
   const found = {
     revision,
     base: base.kvs.length === 0 ? undefined : baseOf(base.kvs[0]),
-    batches: head.kvs[0]?.version ?? 0,
+    batches: head?.version ?? 0,
+    raisedLimit: limit && decodeMeta(limit.value)?.logBytes,
     alive: new Map(
       living.kvs.map(({ key, value }) => [keys.processOf(key)!, Buffer.from(value).toString()]),
     ),

@@ -1,9 +1,10 @@
 /** The log that processes share, as a gateway sees it: batches in one order; positions count entries. */
 import type { Position } from '../../log/log-entry.ts';
 
-/** Fixed by the process that came first. The others must have the same. */
+/** Set by the process that came first. Only `logBytes` can change later, and only upwards. */
 export interface ClusterShape {
   readonly entryBytesMax: number;
+  /** The limit; Infinity: there is none. */
   readonly logBytes: number;
   readonly backpointers: number;
   /** Each chain of storage units has `logBytes`: what fits one process has to fit all; default: 1. */
@@ -33,6 +34,8 @@ export interface ClusterListener {
    * another process that came after it.
    */
   processes(alive: ReadonlyMap<number, string>): void;
+  /** A process has raised the log's `logBytes`, possibly before this one joined. May repeat a value. */
+  limitRaised(logBytes: number): void;
   /** No process takes this one for dead until `untilMs` of monotonicMs(). Told again and again. */
   livesUntil(untilMs: number): void;
   /**

@@ -11,7 +11,7 @@ import type { ClusterShape } from './cluster-log.ts';
 import type { EtcdClient, Patience, Transaction } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, Target } from './etcd-messages.ts';
-import { FIRST_BASE, toValue } from './log-keys.ts';
+import { encodeMeta, FIRST_BASE, toValue } from './log-keys.ts';
 import { checkVersion, FORMAT, foreign } from './prefix.ts';
 
 const LIFE_OF_COPY = 0;
@@ -75,7 +75,7 @@ export class CopiedLog {
   async complete(shape: ClusterShape, first: Position, wait: () => Promise<void>): Promise<void> {
     const { meta, base, origin, copy } = this.#client.keys;
     const success = [
-      { put: { key: meta, value: toValue({ format: FORMAT, ...shape }) } },
+      { put: { key: meta, value: encodeMeta({ format: FORMAT, ...shape }) } },
       { put: { key: base, value: toValue({ ...FIRST_BASE, position: first }) } },
       { put: { key: origin, value: this.#name } },
       { delete: { key: copy } },

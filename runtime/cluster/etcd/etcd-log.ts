@@ -37,7 +37,7 @@ export interface Joined {
   readonly shape: ClusterShape;
 }
 
-/** If there is no log yet, it begins as `first` says; else it has to have what is `given`. */
+/** If there is no log yet, it begins as `first` says; else see enterPrefix() for what is `given`. */
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   first: ClusterShape,

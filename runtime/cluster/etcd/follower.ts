@@ -28,7 +28,7 @@ import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, EventType, Target, WATCH_KEYS } from './etcd-messages.ts';
 import type { GrpcStream } from './grpc-connection.ts';
-import { type BatchName, FIRST_BASE } from './log-keys.ts';
+import { type BatchName, decodeMeta, FIRST_BASE } from './log-keys.ts';
 import { decode } from './protobuf.ts';
 
 export interface Place {
@@ -183,10 +183,11 @@ export class Follower {
     const isFirst = this.#alive === undefined;
     const known = isFirst ? undefined : this.#past.batches;
     const contents = await readContents(this.#client, known);
-    const { revision, base, batches, alive, kept } = contents;
+    const { revision, base, batches, alive, raisedLimit, kept } = contents;
     if (!isFirst) await this.#checkPast();
     if (this.#stopping.signal.aborted) throw new Missed();
     this.#tellProcesses(alive, revision);
+    if (raisedLimit !== undefined) this.#listener.limitRaised(raisedLimit);
     this.#rebase(base, true);
     // The log does go on from there, so this is an answer from before.
     if (batches < this.#past.batches) throw new Missed();
@@ -289,6 +290,9 @@ export class Follower {
       this.#announced = { revision: modRevision, number: found.version };
     } else if (isDeleted) {
       this.places.delete(key);
+    } else if (key === keys.limit) {
+      const meta = decodeMeta(found.value);
+      if (meta !== undefined) this.#listener.limitRaised(meta.logBytes);
     } else {
       const batch = keys.batchOf(key);
       if (batch === undefined || modRevision <= this.#past.revision) return;

@@ -10,7 +10,7 @@ import { TangoError } from '../../../actors/tango-error.ts';
 import type { Found } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { Target } from './etcd-messages.ts';
-import { type Base, fromValue, type Meta, toValue } from './log-keys.ts';
+import { type Base, encodeMeta, fromValue, type Meta, toValue } from './log-keys.ts';
 
 /**
  * Does nothing if `meta` no longer has `metaRevision`, or the log was trimmed meanwhile: the caller reads
@@ -31,7 +31,7 @@ export async function upgradeFormat(
       { target: Target.CREATE, ...keys.living, createRevision: 0 },
     ],
     success: [
-      { put: { key: keys.meta, value: toValue(meta) } },
+      { put: { key: keys.meta, value: encodeMeta(meta) } },
       ...(base === undefined ? [] : renaming(client, base)),
     ],
     failure: [{ range: { key: keys.meta } }, { range: { ...keys.living, keysOnly: true } }],

@@ -1,4 +1,5 @@
 /** The keys of a log in etcd, and what they hold: see runtime/cluster/README.md. */
+import { limitOf, nominalBytes } from '../../../actors/log-memory.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from './cluster-log.ts';
 
@@ -18,6 +19,19 @@ export interface Meta extends ClusterShape {
   readonly format: number;
 }
 
+/** JSON cannot hold Infinity, so `logBytes` is always finite here, as in a store's header. */
+interface MetaJson extends Partial<Meta> {
+  readonly hasLimit?: boolean;
+}
+
+/** For the sizes that `meta` lacks: early logs were created without them. Never changes. */
+const DEFAULT_SIZES = {
+  entryBytesMax: 2 ** 16,
+  logBytes: 2 ** 28,
+  backpointers: 4,
+  chains: 1,
+} as const;
+
 export interface BatchName {
   readonly key: string;
   readonly entries: number;
@@ -36,6 +50,8 @@ export class LogKeys {
   readonly copy: string;
   readonly origin: string;
   readonly head: string;
+  /** A copy of `meta` within the watched keys, written whenever the limit is raised. */
+  readonly limit: string;
   readonly base: string;
   /** Where format 1 has the base. Processes of that format stop following the log once the key is gone. */
   readonly baseOfFormat1: string;
@@ -53,6 +69,7 @@ export class LogKeys {
     this.copy = `${prefix}/copy`;
     this.origin = `${prefix}/origin`;
     this.head = `${this.#log}head`;
+    this.limit = `${this.#log}limit`;
     this.base = `${this.#log}begin`;
     this.baseOfFormat1 = `${this.#log}base`;
     // The character after a slash is 0, and the one after 9 is a colon.
@@ -85,10 +102,32 @@ export class LogKeys {
   }
 }
 
-export function toValue(content: Base | Meta): Buffer {
+export function toValue(content: Base | MetaJson): Buffer {
   return Buffer.from(JSON.stringify(content));
 }
 
-export function fromValue<T extends Base | Meta>(value: Uint8Array): T {
+export function fromValue<T extends Base | MetaJson>(value: Uint8Array): T {
   return JSON.parse(Buffer.from(value).toString()) as T;
+}
+
+export function encodeMeta(meta: Meta): Buffer {
+  return toValue({
+    ...meta,
+    logBytes: nominalBytes(meta),
+    hasLimit: Number.isFinite(meta.logBytes),
+  });
+}
+
+/** undefined: the value was not written by tangolog. */
+export function decodeMeta(value: Uint8Array): Meta | undefined {
+  let stored: MetaJson;
+  try {
+    stored = fromValue<MetaJson>(value);
+  } catch {
+    return undefined;
+  }
+  const known = { ...DEFAULT_SIZES, ...stored };
+  const { format, hasLimit, ...shape } = known;
+  if (format === undefined || !Number.isInteger(format)) return undefined;
+  return { format, ...shape, logBytes: limitOf(known) };
 }

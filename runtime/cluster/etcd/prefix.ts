@@ -5,13 +5,18 @@ import type { EtcdClient } from './etcd-client.ts';
 import { type EtcdFailure, Status } from './etcd-failure.ts';
 import { STATUS, Target } from './etcd-messages.ts';
 import { upgradeFormat } from './format-upgrade.ts';
-import { FIRST_BASE, fromValue, type LogKeys, type Meta, toValue } from './log-keys.ts';
+import {
+  decodeMeta,
+  encodeMeta,
+  FIRST_BASE,
+  type LogKeys,
+  type Meta,
+  toValue,
+} from './log-keys.ts';
 
 /** Of the keys and what they hold; runtime/cluster/README.md has them. */
 export const FORMAT = 2;
-/** Of logs whose `meta` does not say it: some were begun like that. Never changes. */
-const UNSAID = { entryBytesMax: 2 ** 16, logBytes: 2 ** 28, backpointers: 4, chains: 1 } as const;
-const SIZES = ['entryBytesMax', 'logBytes', 'backpointers', 'chains'] as const;
+const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
 /** The first with watches in fragments. */
 const VERSION_MIN = [3, 4] as const;
 /** The first patches of 3.4, 3.5 and 3.6 whose reads are never old (etcd-io/etcd#20418). */
@@ -39,13 +44,13 @@ interface StoredMeta {
   readonly modRevision: number;
 }
 
-/** Throws to refuse a log of that shape. `willChange`: the log is about to be created or upgraded. */
+/** Throws to refuse a log of that shape. `willChange`: the log is about to be created, upgraded or enlarged. */
 export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
 
 /**
- * The log's shape. Creates the log if the prefix is empty, and upgrades one of an earlier format. Throws,
- * BEFORE it writes anything, if the prefix has something else, if the sizes are not as `given`, or if `check`
- * throws.
+ * The log's shape. Creates the log if the prefix is empty, upgrades one of an earlier format, and raises its
+ * limit if a larger one is `given`. Throws, BEFORE it writes anything, if the prefix has something else, if
+ * the sizes conflict with those `given`, or if `check` throws.
  */
 export async function enterPrefix(
   client: EtcdClient,
@@ -53,7 +58,7 @@ export async function enterPrefix(
   given: GivenSizes,
   check: ShapeCheck,
 ): Promise<ClusterShape> {
-  const { entryBytesMax, logBytes, backpointers, chains = UNSAID.chains } = first;
+  const { entryBytesMax, logBytes, backpointers, chains = 1 } = first;
   let meta = await readMeta(client, given);
   if (meta === undefined) {
     const shape = { entryBytesMax, logBytes, backpointers, chains };
@@ -62,14 +67,27 @@ export async function enterPrefix(
     // Another process has begun it meanwhile, or an earlier attempt whose answer was lost.
     meta = await readMeta(client, given);
   }
-  // If the upgrade finds that the log has changed meanwhile, the next round sees how.
+  // Both changes are conditional on the revision of `meta`. The next round reads the result.
   for (; meta !== undefined; meta = await readMeta(client, given)) {
     const { format, shape, modRevision } = meta;
-    check(shape, format < FORMAT);
-    if (format === FORMAT) return shape;
-    await upgradeFormat(client, modRevision, { format: FORMAT, ...shape });
+    const wanted = { ...shape, logBytes: Math.max(shape.logBytes, given.logBytes ?? 0) };
+    const willChange = format < FORMAT || wanted.logBytes > shape.logBytes;
+    check(wanted, willChange);
+    if (!willChange) return shape;
+    const change = format < FORMAT ? upgradeFormat : raiseLimit;
+    await change(client, modRevision, { format: FORMAT, ...wanted });
   }
   throw foreign(client.keys);
+}
+
+/** Does nothing if `meta` no longer has `modRevision`. */
+async function raiseLimit(client: EtcdClient, modRevision: number, meta: Meta): Promise<void> {
+  const { keys } = client;
+  const value = encodeMeta(meta);
+  await client.transact({
+    compare: [{ target: Target.MOD, key: keys.meta, modRevision }],
+    success: [{ put: { key: keys.meta, value } }, { put: { key: keys.limit, value } }],
+  });
 }
 
 /** False: the prefix is not empty. */
@@ -79,7 +97,7 @@ async function createLog(client: EtcdClient, shape: ClusterShape): Promise<boole
     // Holds for every key under the prefix, and so only if there is none.
     compare: [{ target: Target.CREATE, ...keys.all, createRevision: 0 }],
     success: [
-      { put: { key: keys.meta, value: toValue({ format: FORMAT, ...shape }) } },
+      { put: { key: keys.meta, value: encodeMeta({ format: FORMAT, ...shape }) } },
       { put: { key: keys.base, value: toValue(FIRST_BASE) } },
     ],
   });
@@ -95,29 +113,27 @@ export async function readMeta(
   const [found] = (await client.transact({ success: [{ range: { key: keys.meta } }] })).found;
   if (found === undefined) return undefined;
   const { prefix } = keys;
-  const { format, ...shape } = metaOf(found.value) ?? {};
-  if (format === undefined) throw foreign(keys);
+  const meta = decodeMeta(found.value);
+  if (meta === undefined) throw foreign(keys);
+  const { format, ...known } = meta;
   if (format > FORMAT) {
     const text = `the log in etcd is of a later version: prefix=${prefix} format=${format}`;
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
-  const known: ClusterShape = { ...UNSAID, ...shape };
-  for (const name of SIZES) {
+  for (const name of FIXED_SIZES) {
     if ((given[name] ?? known[name]) === known[name]) continue;
     const what = name === 'chains' ? 'storageUnits / replicas' : name;
     const text = `${what} must be that of the log in etcd, ${known[name]}: ${what}=${given[name]}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text} prefix=${prefix}`);
   }
-  return { format, shape: known, modRevision: found.modRevision };
-}
-
-function metaOf(value: Uint8Array): Meta | undefined {
-  try {
-    const meta = fromValue<Meta>(value);
-    return Number.isInteger(meta.format) ? meta : undefined;
-  } catch {
-    return undefined;
+  if (Number.isFinite(known.logBytes) && (given.logBytes ?? Infinity) < known.logBytes) {
+    const text = `logBytes must be at least the limit of the log in etcd, ${known.logBytes}`;
+    throw new TangoError(
+      'ERR_INVALID_ARGUMENT',
+      `${text}: logBytes=${given.logBytes} prefix=${prefix}`,
+    );
   }
+  return { format, shape: known, modRevision: found.modRevision };
 }
 
 export function foreign({ prefix }: LogKeys, allowed = 'a log under it, or nothing'): TangoError {

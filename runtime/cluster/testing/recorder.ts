@@ -14,6 +14,7 @@ export class Recorder implements ClusterListener {
   alive: ReadonlyMap<number, string> = new Map();
   livesUntilMs = 0;
   lapses = 0;
+  raisedLimit: number | undefined;
   /** Where the log begins, as it was told last. */
   base: Position = 0;
   end: Error | undefined;
@@ -54,6 +55,10 @@ export class Recorder implements ClusterListener {
   processes(alive: ReadonlyMap<number, string>): void {
     this.#check(this.end === undefined, 'processes after the end');
     this.alive = alive;
+  }
+
+  limitRaised(logBytes: number): void {
+    this.raisedLimit = logBytes;
   }
 
   livesUntil(untilMs: number): void {

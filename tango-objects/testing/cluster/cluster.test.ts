@@ -283,7 +283,7 @@ test('what cannot work is refused, and nothing is written', async () => {
   const taken = place();
   await opening({ etcd: taken });
   const wrong: [OpenOptions, string][] = [
-    [{ etcd: taken, logBytes: 8 * 2 ** 20 }, 'ERR_INVALID_ARGUMENT'],
+    [{ etcd: taken, logBytes: 2 * 2 ** 20 }, 'ERR_INVALID_ARGUMENT'],
     [{ etcd: { ...place(), prefix: '' } }, 'ERR_INVALID_ARGUMENT'],
     [{ etcd: place(), entryBytesMax: 2 ** 21, logBytes: 2 ** 24 }, 'ERR_INVALID_ARGUMENT'],
     [{ etcd: place(), sequencer: false }, 'ERR_UNSUPPORTED'],

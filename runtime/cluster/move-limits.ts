@@ -1,0 +1,46 @@
+/** Which limit a log gets when it moves to etcd, and whether every process can then hold it in memory. */
+import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
+import { TangoError } from '../../actors/tango-error.ts';
+import { sharedDiskFile } from '../journal/disk-folder.ts';
+import { STORE_NAME } from '../journal/store-file.ts';
+import { readHeader } from '../journal/store-shape.ts';
+import { invalid } from '../log/arguments.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { Position } from '../log/log-entry.ts';
+
+/** The rest of the positions stays free for the checkpoint that lets the log be trimmed. */
+const POSITIONS_SHARE = 15 / 16;
+
+/**
+ * The limit of the log in etcd: the one that its store remembers, or a larger one that it was opened with.
+ * Throws ERR_INVALID_ARGUMENT if etcd would refuse the `logBytes` that it was opened with.
+ */
+export function limitAfterMove({ sizes, sharedFile }: LogMemory): number {
+  if (!sizes.hasWindow) return sizes.logBytes;
+  const file = sharedDiskFile(() => sharedFile.descriptor());
+  const remembered = limitOf(readHeader(file, STORE_NAME).shape);
+  if (Number.isFinite(remembered) && sizes.logBytes < remembered) {
+    const range = `at least the store's limit, ${remembered}, for a move to etcd`;
+    throw invalid('logBytes', sizes.logBytes, range);
+  }
+  return Math.max(remembered, sizes.logBytes);
+}
+
+/** Throws ERR_LOG_FULL unless the entries from `first` on fit the memory of a process in a cluster. */
+export function checkFitsCluster(client: LogClient, first: Position): void {
+  const { memory, space } = client;
+  const sizes = { ...memory.sizes, hasWindow: false, isClustered: true };
+  const { chunkBytes, chunkCount, slotCount } = unitSizesFor(sizes);
+  // An entry does not span chunks, so the end of each chunk may stay unused.
+  const usableBytes = Math.max(chunkBytes / 2, chunkBytes - footprintMax(sizes));
+  const bytesMax = chunkCount * usableBytes * space.chains;
+  const positionsMax = slotCount * POSITIONS_SHARE * space.chains;
+  const [bytes, positions] = [space.used(first), client.tail() - first];
+  if (bytes <= bytesMax && positions <= positionsMax) return;
+  const excess =
+    bytes > bytesMax
+      ? `bytes=${bytes}, max=${bytesMax}`
+      : `positions=${positions}, max=${positionsMax}`;
+  const text = 'the log is too large to move to etcd, where each process holds all of it in memory';
+  throw new TangoError('ERR_LOG_FULL', `${text}: ${excess}; remove data or trim the history first`);
+}
