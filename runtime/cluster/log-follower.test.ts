@@ -37,10 +37,12 @@ function batch(): Uint8Array {
 }
 
 /** Whether more may come: before what has arrived is put into the log, and then. */
-async function readiness(logBytes: number): Promise<boolean[]> {
-  const client = clientOfLog(0, { logBytes });
+async function readiness(freePositions: number): Promise<boolean[]> {
+  const client = clientOfLog(0);
+  const position = client.space.positionsMax - freePositions;
+  client.memory.sequencer.setTail(position);
   const follower = new LogFollower(client, () => {});
-  follower.take({ position: 0, bytes: batch() });
+  follower.take({ position, bytes: batch() });
   let isReady = false;
   const ready = follower.ready().then(() => {
     isReady = true;
@@ -49,15 +51,15 @@ async function readiness(logBytes: number): Promise<boolean[]> {
   const before = isReady;
   client.run(follower.play(), { done: () => {}, failed: () => {} });
   await within(1000, 'more may come', ready);
-  return [before, client.tail() === 300];
+  return [before, client.tail() === position + 300];
 }
 
 logFollower('takes more once there is little that is not in the log yet', async () => {
-  assert.equal(await readiness(32 * 2 ** 20), [false, true]);
+  assert.equal(await readiness(1000), [false, true]);
 });
 
 logFollower('takes more if the log is full: a trim may come with it', async () => {
-  assert.equal(await readiness(2 ** 20), [false, false]);
+  assert.equal(await readiness(10), [false, false]);
 });
 
 logFollower('tells the log that this process has from another one', () => {
