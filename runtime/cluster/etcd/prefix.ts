@@ -44,7 +44,7 @@ interface StoredMeta {
   readonly modRevision: number;
 }
 
-/** Throws to refuse a log of that shape. `willChange`: the log is about to be created, upgraded or enlarged. */
+/** Throws to refuse a log of that shape. `willChange`: the log is about to be created or changed. */
 export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
 
 /**
