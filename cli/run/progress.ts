@@ -30,10 +30,15 @@ export class Progress {
   }
 
   #show(): void {
-    if (!this.#stream.isTTY) return void this.#stream.write(`${this.#line()}\n`);
-    const columns = this.#stream.columns || COLUMNS_USUAL;
-    this.#stream.write(`\r\x1b[2K${this.#line().slice(0, columns - 1)}`);
+    showLine(this.#stream, this.#line());
   }
+}
+
+/** Replaces the current line on a terminal, and appends a line elsewhere. */
+export function showLine(stream: ProgressStream, text: string): void {
+  if (!stream.isTTY) return void stream.write(`${text}\n`);
+  const columns = stream.columns || COLUMNS_USUAL;
+  stream.write(`\r\x1b[2K${text.slice(0, columns - 1)}`);
 }
 
 /** How often something happened per second since the previous call of `perSecond`. */

@@ -2,11 +2,13 @@
 import { availableParallelism } from 'node:os';
 import { Command, Option } from 'commander';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
+import { nominalBytes } from '../../actors/log-memory.ts';
 import { actorThreadsFor } from '../../actors/placement.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
 import { interruptible } from '../interrupts.ts';
 import { count, grouped } from '../text/counted-words.ts';
+import { withProgress } from '../text/delayed-progress.ts';
 import {
   type Bounds,
   bytesOption,
@@ -87,7 +89,10 @@ export function runCommand(): Command {
   add('--actor-threads', 'threads for the sequencer and the units', 1, 64, actorThreads);
   const sizes = `from ${showBytes(LOG_BYTES.min)} to ${showBytes(LOG_BYTES.max)}`;
   command.addOption(
-    new Option('--log-bytes <size>', `memory of each unit, ${sizes}`)
+    new Option(
+      '--log-bytes <size>',
+      `limit of each chain, ${sizes}; with --directory, none by default`,
+    )
       .argParser(bytesOption('--log-bytes', LOG_BYTES))
       .default(LOG_BYTES_USUAL, showBytes(LOG_BYTES_USUAL)),
   );
@@ -98,8 +103,11 @@ export function runCommand(): Command {
   command.option('--no-faults', 'do not kill threads in the middle of the load');
   command.addHelpText('after', HELP);
   return command.action(async (flags: RunFlags) => {
-    checkWorkload(flags.workload, (name) => command.getOptionValueSource(name) === 'cli');
-    await (flags.workload === 'log' ? runLog(flags) : runMoney(flags));
+    const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
+    checkWorkload(flags.workload, isGiven);
+    if (flags.workload === 'log') return await runLog(flags);
+    const hasLimit = flags.directory === undefined || isGiven('logBytes');
+    await runMoney(hasLimit ? flags : { ...flags, logBytes: Number.POSITIVE_INFINITY });
   });
 }
 
@@ -149,7 +157,8 @@ async function runMoney(flags: RunFlags): Promise<void> {
   if (flags.directory !== undefined) {
     // It brings two hundred modules, which every other command would wait for.
     const { checkFoundStore } = await import('./money/found-store.ts');
-    await checkFoundStore(flags.directory);
+    const { directory } = flags;
+    await withProgress('checking the store', (report) => checkFoundStore(directory, report));
   }
   const options = { ...rest, window };
   await runOverLinks(flags, {
@@ -206,7 +215,7 @@ function checkSizes(flags: RunFlags, entryBytes: number): void {
     const text = `--units must be a multiple of --replicas=${replicas}: --units=${units}`;
     throw new UsageError(text);
   }
-  if (fits(logBytes, threads, entryBytes)) return;
+  if (fits(nominalBytes(flags), threads, entryBytes)) return;
   let least = UNIT_BYTES_MIN;
   while (least < LOG_BYTES.max && !fits(least, threads, entryBytes)) least *= 2;
   const range = `from ${showBytes(least)} to ${showBytes(LOG_BYTES.max)}`;

@@ -8,6 +8,7 @@
  */
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open, type Tango } from '../../index.ts';
+import { describeSize, readLogSize } from '../../runtime/dashboard/log-size.ts';
 import { count } from '../text/counted-words.ts';
 import { humanise } from '../text/table.ts';
 import { Faults, type RunEvent } from './faults.ts';
@@ -27,7 +28,7 @@ export interface RunOptions {
   readonly units: number;
   readonly replicas: number;
   readonly actorThreads?: number;
-  /** The memory of each unit. */
+  /** The limit of each chain; Infinity: none. */
   readonly logBytes: number;
   /** Whether threads are killed in the middle of the load. */
   readonly faults: boolean;
@@ -163,8 +164,15 @@ export abstract class RunJob<
     };
   }
 
+  /** On disk the units hold only a window of the log, so their fullness says nothing about its size. */
+  #describeSize(): string {
+    const { memory } = this;
+    if (!memory.sizes.hasWindow) return `log ${Math.round(this.fullness() * 100)} % full`;
+    return `log ${describeSize(readLogSize(memory))}`;
+  }
+
   #describe(): string {
-    const { rates, others } = this.figures(`log ${Math.round(this.fullness() * 100)} % full`);
+    const { rates, others } = this.figures(this.#describeSize());
     const { news } = this.faults;
     return [
       `${(this.time.elapsedMs / 1000).toFixed(1).padStart(5)} s`,

@@ -11,9 +11,10 @@ export function introduce(
   links: readonly Link[],
   what: readonly string[],
 ): string {
+  const size = Number.isFinite(logBytes) ? `of ${showBytes(logBytes)}` : 'without a limit';
   const parts = [
     `${count(threads, 'thread')} over the ${links.join(' link, then the ')} link`,
-    `${count(units, 'unit')} of ${showBytes(logBytes)} in chains of ${replicas}`,
+    `${count(units, 'unit')} ${size} in chains of ${replicas}`,
     ...what,
     faults ? 'threads killed on the way' : 'no threads killed',
   ];

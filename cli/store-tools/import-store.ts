@@ -1,6 +1,7 @@
 /** Makes a store from the lines of an export (docs/store-tools.md): all of it, or nothing. */
-import { mkdirSync, rmdirSync, rmSync } from 'node:fs';
+import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
@@ -21,14 +22,12 @@ import { fieldsOf, NoJson } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { count } from '../text/counted-words.ts';
+import type { ReportProgress } from '../text/delayed-progress.ts';
 import { unzipped } from './export-source.ts';
-import { SpooledSource } from './spooled-source.ts';
 import { textLines } from './text-lines.ts';
 
 /** A folder in the directory, where the store is made. The next import removes what a killed one has left. */
 const UNFINISHED = 'import.unfinished';
-/** A copy of the input in that folder, in case the import has to start again with a larger log. */
-const SPOOL = 'input';
 /** Changes under way at once, and the length of their lines. */
 const PENDING_MAX = 1024;
 const PENDING_LENGTH_MAX = 4 * 1024 * 1024;
@@ -40,6 +39,7 @@ export interface ImportOptions {
   readonly isPartial?: boolean | undefined;
   /** Stops the import between two lines, with ERR_ABORTED. */
   readonly signal?: AbortSignal | undefined;
+  readonly report?: ReportProgress | undefined;
 }
 
 export interface Imported {
@@ -67,7 +67,7 @@ export async function importStore(
       // Another import may have been faster.
       checkEmpty(path);
       rmSync(unfinished, { recursive: true, force: true });
-      const imported = await fillGrowingStore(unfinished, source, options);
+      const imported = await fillStore(unfinished, source, options);
       const folder = new DiskFolder(path);
       folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
       folder.sync();
@@ -108,74 +108,69 @@ function removeDirectory(path: string, outermost: string | undefined): void {
 }
 
 /**
- * A store that was nearly full may not fit into a new log of the same size, where its data is laid out
- * differently. So the import starts again with twice the size, unless the user has chosen the size.
+ * The objects of a full store may exceed the limit in its export: they are laid out differently in a new log.
+ * So that limit is raised afterwards if necessary. A limit that the user chose is enforced instead.
  */
-async function fillGrowingStore(
+async function fillStore(
   directory: string,
   source: AsyncIterable<Uint8Array>,
   options: ImportOptions,
 ): Promise<Imported> {
-  mkdirSync(directory);
-  const spooled = new SpooledSource(source, join(directory, SPOOL));
-  try {
-    for (let larger: number | undefined; ; ) {
-      const outcome = await fillStore(directory, spooled, options, larger);
-      if ('retryWith' in outcome) {
-        larger = outcome.retryWith;
-        rmSync(join(directory, STORE_NAME));
-      } else if (larger === undefined) return outcome;
-      else {
-        const note = `the objects needed a larger log: the new store has logBytes=${larger}`;
-        return { ...outcome, notes: [...outcome.notes, note] };
-      }
-    }
-  } finally {
-    spooled.close();
-  }
+  const { neededLogBytes: logBytes, ...imported } = await writeObjects(directory, source, options);
+  if (logBytes === undefined) return imported;
+  options.report?.(() => 'raising the limit of the store');
+  await (await open({ directory, logBytes })).close();
+  const size = Number.isFinite(logBytes) ? `logBytes=${logBytes}` : 'no limit';
+  const note = `the objects needed a larger log: the new store has ${size}`;
+  return { ...imported, notes: [...imported.notes, note] };
 }
 
-/** `larger`: the `retryWith` of the previous attempt, a value for `logBytes`. */
-async function fillStore(
+/** `neededLogBytes` is undefined if the objects fit the limit that the store was created with. */
+async function writeObjects(
   directory: string,
   source: AsyncIterable<Uint8Array>,
-  { logBytes: chosen, isPartial = false, signal }: ImportOptions,
-  larger: number | undefined,
-): Promise<Imported | { readonly retryWith: number }> {
+  { logBytes: chosen, isPartial = false, signal, report }: ImportOptions,
+): Promise<Imported & { readonly neededLogBytes: number | undefined }> {
   const lines = readLines(source, isPartial);
   const first = await lines.next();
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
   const { number, fields } = first.value;
   const marks = new ExportMarks();
   const sizes = isMark(fields) ? inLine(number, () => marks.take(fields)) : undefined;
-  const isChosen = chosen !== undefined || (sizes?.logBytes !== undefined && !marks.isOwn);
-  const logBytes = larger ?? chosen ?? sizes?.logBytes;
+  const logBytes = chosen ?? sizes?.logBytes;
   const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later' };
-  const tango = await open(options).catch((error) => {
+  await using tango = await open(options).catch((error) => {
     throw sizes === undefined ? error : wrongLine(number, error as Error);
   });
-  try {
-    const objects = new NewObjects(tango, marks);
-    if (sizes === undefined) await objects.take(first.value);
-    for await (const line of lines) {
-      if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
-      if (isMark(line.fields)) inLine(line.number, () => marks.take(line.fields));
-      else await objects.take(line);
-    }
-    const notes = marks.check(objects.lines, isPartial);
-    notes.push(...(await objects.end(isPartial)));
-    // What is in no entry of the log is in the checkpoint, and what was before is not needed.
-    await tango.forget(await tango.checkpoint());
-    await tango.flush();
-    return { objects: objects.size, notes };
-  } catch (error) {
-    const tried = tango.handle.buffers.sizes.logBytes;
-    const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
-    if (!isFull || isChosen || tried >= UNIT_BYTES_MAX) throw error;
-    return { retryWith: Math.min(2 * tried, UNIT_BYTES_MAX) };
-  } finally {
-    await tango.close();
+  const mayExceed = logBytes !== undefined && chosen === undefined && marks.isOwn;
+  const dataBytesMax = tango.stats().memory.limit;
+  if (mayExceed) new LogMemory(tango.handle.buffers).usage.setLimit(Number.POSITIVE_INFINITY);
+  const objects = new NewObjects(tango, marks);
+  const describe = (): string => `imported ${count(objects.lines, 'line')}`;
+  if (sizes === undefined) await objects.take(first.value);
+  for await (const line of lines) {
+    if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
+    if (isMark(line.fields)) inLine(line.number, () => marks.take(line.fields));
+    else await objects.take(line);
+    report?.(describe);
   }
+  const notes = marks.check(objects.lines, isPartial);
+  notes.push(...(await objects.end(isPartial)));
+  report?.(() => `${describe()}, writing a checkpoint`);
+  // What is in no entry of the log is in the checkpoint, and what was before is not needed.
+  await tango.forget(await tango.checkpoint());
+  await tango.flush();
+  const neededLogBytes = mayExceed
+    ? raisedLimit(logBytes, tango.stats().memory.used / dataBytesMax)
+    : undefined;
+  return { objects: objects.size, notes, neededLogBytes };
+}
+
+/** Doubles `logBytes` until the data fit. `share`: how much they take of what it allows. */
+function raisedLimit(logBytes: number, share: number): number | undefined {
+  if (share <= 1) return undefined;
+  const raised = logBytes * 2 ** Math.ceil(Math.log2(share));
+  return raised <= UNIT_BYTES_MAX ? raised : Number.POSITIVE_INFINITY;
 }
 
 interface ReadLine {

@@ -2,10 +2,11 @@
 import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
 import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
-import type { StoreShape } from '../../runtime/journal/store-shape.ts';
+import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { grouped } from '../text/counted-words.ts';
+import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
 import { withStored } from './stored-log.ts';
@@ -15,6 +16,8 @@ export interface StoreReport {
   readonly format: number;
   readonly fileBytes: number;
   readonly shape: StoreShape;
+  /** The remembered `logBytes`; null: the store has no limit. */
+  readonly limit: number | null;
   /** The process that has the store open; null: there is none. What follows is known only then. */
   readonly openIn: Pick<DirectoryHolder, 'pid' | 'host' | 'since'> | null;
   readonly log?: LogReport;
@@ -42,47 +45,60 @@ export interface ObjectReport {
 }
 
 /** Rejects as withStored, but not if the store is open elsewhere. */
-export async function inspectStore(directory: string): Promise<StoreReport> {
+export async function inspectStore(
+  directory: string,
+  report?: ReportProgress,
+): Promise<StoreReport> {
   using store = new ReadOnlyStore(directory);
   const { format, shape, bytes: fileBytes } = store;
-  const facts = { directory: store.directory, format, fileBytes, shape };
+  const limit = Number.isFinite(limitOf(shape)) ? limitOf(shape) : null;
+  const facts = { directory: store.directory, format, fileBytes, shape, limit };
   const holder = await holderOf(store.directory);
-  if (holder === undefined) return { ...facts, openIn: null, ...(await contentsOf(directory)) };
+  if (holder === undefined)
+    return { ...facts, openIn: null, ...(await contentsOf(directory, report)) };
   const { pid, host, since } = holder;
   const openIn = { ...(pid && { pid }), ...(host && { host }), ...(since && { since }) };
   return { ...facts, openIn };
 }
 
-function contentsOf(directory: string): Promise<Pick<StoreReport, 'log' | 'objects'>> {
-  return withStored(directory, async (at, _tango, store) => {
-    const { end, window, cutBytes } = store.contents;
-    const log: LogReport = {
-      first: end.trimMark,
-      tail: end.mark,
-      closed: window === 0,
-      lastBatch: { number: end.number, offset: store.placeOf(end) ?? null },
-      cutBytes,
-    };
-    const objects: ObjectReport[] = [];
-    for (const object of at.named()) {
-      if (isLocks(object)) continue;
-      const { name, type } = object;
-      const { count, bytes } = await classOfObject(object).look(at, object);
-      objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
-    }
-    return { log, objects };
-  });
+function contentsOf(
+  directory: string,
+  report?: ReportProgress,
+): Promise<Pick<StoreReport, 'log' | 'objects'>> {
+  return withStored(
+    directory,
+    async (at, _tango, store) => {
+      const { end, window, cutBytes } = store.contents;
+      const log: LogReport = {
+        first: end.trimMark,
+        tail: end.mark,
+        closed: window === 0,
+        lastBatch: { number: end.number, offset: store.placeOf(end) ?? null },
+        cutBytes,
+      };
+      const objects: ObjectReport[] = [];
+      for (const object of at.named()) {
+        if (isLocks(object)) continue;
+        const { name, type } = object;
+        const { count, bytes } = await classOfObject(object).look(at, object);
+        objects.push({ name, class: type, elements: count ?? null, bytes: bytes ?? null });
+      }
+      return { log, objects };
+    },
+    { report },
+  );
 }
 
 export function describeStore(report: StoreReport): string {
-  const { shape, log, openIn } = report;
-  const { logBytes, entryBytesMax, storageUnits, replicas } = shape;
+  const { shape, limit, log, openIn } = report;
+  const { entryBytesMax, storageUnits, replicas } = shape;
+  const logBytes = limit === null ? 'no limit' : `logBytes ${showBytes(limit)}`;
   const rows = [
     ['store', `${report.directory}, format ${report.format}`],
     ['size', `${grouped(report.fileBytes)} bytes on disk`],
     [
       'made with',
-      `logBytes ${showBytes(logBytes)}, entryBytesMax ${showBytes(entryBytesMax)}, ` +
+      `${logBytes}, entryBytesMax ${showBytes(entryBytesMax)}, ` +
         `storageUnits ${storageUnits}, replicas ${replicas}`,
     ],
   ];

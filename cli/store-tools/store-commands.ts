@@ -4,9 +4,11 @@ import { TangoError } from '../../actors/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 import { count } from '../text/counted-words.ts';
+import { type ReportProgress, withProgress } from '../text/delayed-progress.ts';
 import { bytesOption, UsageError } from '../text/option-values.ts';
 
 const DIRECTORY = 'directory of a store, as given to open({ directory })';
+const OPENING = 'opening the store';
 const EXIT = 'Exit: 0 done, 1 failed, 2 wrong usage.';
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
@@ -26,7 +28,7 @@ function inspectCommand(): Command {
     .action((directory: string, { json }: { json?: boolean }) =>
       told(async () => {
         const { describeStore, inspectStore } = await import('./inspect-store.ts');
-        const report = await inspectStore(directory);
+        const report = await withProgress(OPENING, (progress) => inspectStore(directory, progress));
         print(json ? JSON.stringify(report, undefined, 2) : describeStore(report));
       }),
     );
@@ -41,7 +43,7 @@ function verifyCommand(): Command {
     .action((directory: string) =>
       told(async () => {
         const { verifyStore } = await import('./verify-store.ts');
-        print(await verifyStore(directory));
+        print(await withProgress(OPENING, (report) => verifyStore(directory, report)));
       }),
     );
 }
@@ -61,7 +63,11 @@ function exportCommand(onExit: (code: number) => void): Command {
         const { exportStore } = await import('./export-store.ts');
         const { writingTo } = await import('./export-target.ts');
         const toTarget = writingTo(directory, isStandard(file) ? undefined : file, gzip);
-        const exported = await toTarget((write) => exportStore(directory, write));
+        const run = (report?: ReportProgress) =>
+          toTarget((write) => exportStore(directory, write, report));
+        // On a terminal, the progress line would overwrite the exported lines.
+        const isOnTerminal = isStandard(file) && process.stdout.isTTY;
+        const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
         const { objects, missing, otherEntries } = exported;
         for (const one of missing) console.error(`not exported: ${one}`);
         if (otherEntries > 0) {
@@ -91,7 +97,7 @@ function importCommand(): Command {
     .argument('[file]', 'to read, also compressed; without it, or with -, standard input')
     .option(
       '--log-bytes <size>',
-      'memory of a storage unit, such as 512MiB; default: as exported, or more if needed',
+      'limit of the store, such as 512MiB; default: as exported, usually none',
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
     .option('--partial', 'import what is there of an export whose end is missing')
@@ -108,7 +114,9 @@ function importCommand(): Command {
             source.destroy(new TangoError('ERR_ABORTED', 'the import was interrupted'));
           };
           const options = { logBytes, isPartial: partial, signal: stop };
-          const { objects, notes } = await importStore(directory, source, options);
+          const { objects, notes } = await withProgress('reading the input', (report) =>
+            importStore(directory, source, { ...options, report }),
+          );
           for (const one of notes) console.error(`note: ${one}`);
           print(`imported ${count(objects, 'object')} into ${directory}`);
         }).finally(() => source.destroy());

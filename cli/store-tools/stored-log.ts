@@ -1,11 +1,19 @@
 /** A store on the disk as a log that only this process knows: read, and not changed. */
 
+import { shortBytes } from '../../runtime/dashboard/shown-figures.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';
 import { checkOpenOptions } from '../../runtime/options/open-options.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
+import type { ReportProgress } from '../text/delayed-progress.ts';
+
+export interface StoredOptions {
+  readonly report?: ReportProgress | undefined;
+  /** Whether all history is verified first. Otherwise only what is read is verified. */
+  readonly verifiesAll?: boolean;
+}
 
 /**
  * Calls `use` with all objects as they were last. Rejects with what it throws, ERR_LOCKED if the store is
@@ -14,8 +22,11 @@ import { assert } from '../../shared-memory/assert.ts';
 export async function withStored<T>(
   directory: string,
   use: (at: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>,
+  { report, verifiesAll = false }: StoredOptions = {},
 ): Promise<T> {
-  using store = new ReadOnlyStore(directory);
+  const onRead = (bytes: number): void =>
+    report?.(() => `read ${shortBytes(bytes)} from a store of ${shortBytes(store.bytes)}`);
+  using store: ReadOnlyStore = new ReadOnlyStore(directory, { verifiesAll, onRead });
   await store.checkAlone();
   await using tango = await openReadOnly(store).catch(async (error: unknown) => {
     // What looks damaged may be what another process is writing.

@@ -1,39 +1,54 @@
-/** Reads all that a process would read of a store, plays its objects, and looks at every element. */
+/** Verifies every batch of a store, history included, plays its objects, and reads every element. */
 
+import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { count } from '../text/counted-words.ts';
+import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withStored } from './stored-log.ts';
 
+const ELEMENTS_PER_REPORT = 1024;
+
 /** What was found, as text. Rejects with ERR_CORRUPT, which names the place; otherwise as withStored. */
-export function verifyStore(directory: string): Promise<string> {
-  return withStored(directory, async (at, _tango, store) => {
-    let elements = 0;
-    let unplayed = 0;
-    const objects = at.named().filter((object) => !isLocks(object));
-    for (const object of objects) {
-      const lines = classOfObject(object);
-      if (isKnownClass(object.type)) {
-        for await (const _fields of await lines.read(at, object)) elements++;
-      } else {
-        await lines.look(at, object);
-        unplayed++;
+export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
+  const options = { report, verifiesAll: true };
+  return withStored(directory, (at, _tango, store) => verifyObjects(at, store, report), options);
+}
+
+async function verifyObjects(
+  at: Snapshot,
+  store: ReadOnlyStore,
+  report?: ReportProgress,
+): Promise<string> {
+  let elements = 0;
+  let unplayed = 0;
+  const describe = (): string => `checked ${count(elements, 'element')}`;
+  const objects = at.named().filter((object) => !isLocks(object));
+  for (const object of objects) {
+    const lines = classOfObject(object);
+    if (isKnownClass(object.type)) {
+      for await (const _fields of await lines.read(at, object)) {
+        if (++elements % ELEMENTS_PER_REPORT === 0) report?.(describe);
       }
+    } else {
+      await lines.look(at, object);
+      unplayed++;
     }
-    const { end, cutBytes } = store.contents;
-    const positions = count(end.mark - end.trimMark, 'position');
-    const found = [
-      `ok: ${positions}, ${count(objects.length, 'object')}, ${count(elements, 'element')}`,
-    ];
-    if (unplayed > 0) {
-      const own = count(unplayed, 'object');
-      found.push(`${own} of the application's own classes: read, but not played`);
-    }
-    if (cutBytes > 0) {
-      const where = `offset=${store.placeOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
-      found.push(`the last change is not whole, and left out: ${where}`);
-      found.push('that is usual after a crash; after close(), the end of the file is damaged');
-    }
-    return found.join('\n');
-  });
+  }
+  const { end, cutBytes } = store.contents;
+  const positions = count(end.mark - end.trimMark, 'position');
+  const found = [
+    `ok: ${positions}, ${count(objects.length, 'object')}, ${count(elements, 'element')}`,
+  ];
+  if (unplayed > 0) {
+    const own = count(unplayed, 'object');
+    found.push(`${own} of the application's own classes: read, but not played`);
+  }
+  if (cutBytes > 0) {
+    const where = `offset=${store.placeOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
+    found.push(`the last change is not whole, and left out: ${where}`);
+    found.push('that is usual after a crash; after close(), the end of the file is damaged');
+  }
+  return found.join('\n');
 }

@@ -1,6 +1,7 @@
 /** The figures of a dashboard as lines of text, 80 columns wide. */
 import { describeTenants } from '../../runtime/dashboard/log-changes.ts';
 import type { LogFigures, ThreadFigures } from '../../runtime/dashboard/log-figures.ts';
+import { describeSize, unitUsage } from '../../runtime/dashboard/log-size.ts';
 import {
   ago,
   COUNTS,
@@ -8,6 +9,7 @@ import {
   percent,
   RATES,
   short,
+  shortBytes,
   whole,
 } from '../../runtime/dashboard/shown-figures.ts';
 import type { Place, Tape } from '../../runtime/dashboard/tape.ts';
@@ -97,19 +99,25 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
   ];
 }
 
-function chainLines({ ranges, units, earlierRanges, spareUnits }: LogFigures): string[] {
-  const fullness = new Map(units.map((one) => [one.unit, 1 - one.freeChunks / one.chunks]));
+function chainLines({ ranges, units, earlierRanges, spareUnits, size }: LogFigures): string[] {
+  const used = new Map(
+    units.map((one) => {
+      const usage = unitUsage(one, size);
+      return [one.unit, 'share' in usage ? percent(usage.share) : shortBytes(usage.bytes)];
+    }),
+  );
   const lines = ranges.map(({ from, to, extents }) => {
     const chains = extents.map(({ chain }) =>
       chain.length === 0
         ? 'lost'
-        : chain.map((unit) => `${unit} (${percent(fullness.get(unit) ?? 0)})`).join(' → '),
+        : chain.map((unit) => `${unit} (${used.get(unit) ?? percent(0)})`).join(' → '),
     );
     const end = to === undefined ? 'on' : `to ${whole(to)}`;
     return `chains from ${whole(from)} ${end}: ${chains.join(', ')}`;
   });
   const more = earlierRanges === 0 ? '' : `, ${counted(earlierRanges, 'earlier range')}`;
-  return [...lines.reverse(), `${counted(spareUnits, 'spare unit')}${more}`];
+  const log = size === undefined ? '' : `; the log: ${describeSize(size)}`;
+  return [...lines.reverse(), `${counted(spareUnits, 'spare unit')}${more}${log}`];
 }
 
 function threadLine(figures: ThreadFigures): string {

@@ -13,6 +13,7 @@ import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isSealed } from '../recovery/repair.ts';
 import { difference, type UnitStats, unitStats } from '../stats/tango-stats.ts';
 import { CHANGES_MAX, changesSince, describeTenants, type Tenants } from './log-changes.ts';
+import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
 
 const HISTORY_MAX = 60;
@@ -52,6 +53,8 @@ export interface LogFigures {
   readonly decidedMark: number;
   /** Everything below it is on the disk; undefined: the log is in memory alone. */
   readonly durableMark: number | undefined;
+  /** Missing in the figures of earlier versions. */
+  readonly size?: LogSize;
   readonly tape: Tape;
   readonly epoch: number;
   /** A seal that no projection has followed yet, or a sequencer that is not built yet. */
@@ -121,6 +124,7 @@ export class FiguresReader {
       tail,
       decidedMark: Math.min(tail, sequencer.decidedMark()),
       durableMark: sequencer.isKept ? Math.min(tail, sequencer.durableMark()) : undefined,
+      size: readLogSize(memory),
       tape: readTape(memory, map, tail),
       epoch: map.epoch,
       isReconfiguring: isReconfiguring(memory, map),

@@ -4,7 +4,8 @@ import type { UnitStats } from '../stats/tango-stats.ts';
 import { type Html, html } from './html.ts';
 import { describeTenants } from './log-changes.ts';
 import type { LogFigures, ThreadFigures } from './log-figures.ts';
-import { ago, COUNTS, counted, percent, RATES, short, whole } from './shown-figures.ts';
+import { describeSize, type LogSize, unitUsage } from './log-size.ts';
+import { ago, COUNTS, counted, percent, RATES, short, shortBytes, whole } from './shown-figures.ts';
 import { PLACES, type Place, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';
@@ -60,10 +61,11 @@ function curve(values: readonly number[]): Html {
 }
 
 function chainsPanel(figures: LogFigures): Html {
-  const { ranges, earlierRanges, spareUnits } = figures;
+  const { ranges, earlierRanges, spareUnits, size } = figures;
   const all = ranges.map((range) => rangeRow(range, figures)).reverse();
   const earlier = earlierRanges > 0 ? ` ${counted(earlierRanges, 'earlier range')} not shown.` : '';
-  return html`${all}<p><small>${counted(spareUnits, 'spare unit')}.${earlier}</small></p>`;
+  const log = size === undefined ? '' : html`<p>The log: ${describeSize(size)}</p>`;
+  return html`${log}${all}<p><small>${counted(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
 /** Of earlier ranges, only which units have them. */
@@ -76,7 +78,7 @@ function rangeRow({ from, to, extents }: Range, figures: LogFigures): Html {
   return html`<p><small>from ${whole(from)} to ${whole(to)}:</small> ${chains.join(', ')}</p>`;
 }
 
-function chainRow({ chain }: Extent, { units, newUnits, threads }: LogFigures): Html {
+function chainRow({ chain }: Extent, { units, newUnits, threads, size }: LogFigures): Html {
   if (chain.length === 0) return html`<p class="chain lost">every replica is lost</p>`;
   const boxes = chain.map((unit, i) => {
     const stats = units.find((one) => one.unit === unit);
@@ -85,14 +87,16 @@ function chainRow({ chain }: Extent, { units, newUnits, threads }: LogFigures): 
     const kind = home?.isAlive ? (newUnits.includes(unit) ? 'unit new' : 'unit') : 'unit dead';
     const arrow = i === 0 ? html`` : html`<span class="arrow">→</span>`;
     return html`${arrow}<span class="${kind}"><b>unit ${unit}</b> <small>${where}</small>
-${full(stats)}</span>`;
+${full(stats, size)}</span>`;
   });
   return html`<p class="chain">${boxes}</p>`;
 }
 
-function full(stats: UnitStats | undefined): Html {
+function full(stats: UnitStats | undefined, size: LogSize | undefined): Html {
   if (stats === undefined) return html``;
-  const share = 1 - stats.freeChunks / stats.chunks;
+  const usage = unitUsage(stats, size);
+  if ('bytes' in usage) return html`<small>${shortBytes(usage.bytes)} in memory</small>`;
+  const { share } = usage;
   const width = (100 * share).toFixed(1);
   return html`<svg class="full" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true">
 <rect width="${width}" height="1"/></svg><small>${percent(share)} full</small>`;

@@ -5,15 +5,31 @@ import { TangoError } from '../../actors/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { lockedBy } from './directory-holder.ts';
 import { holderOf } from './directory-lock.ts';
-import { DiskFolder, unlessMissing, writtenMs } from './disk-folder.ts';
-import { readFromStore } from './file-reader.ts';
-import type { JournalFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader } from './journal-reader.ts';
+import { DiskFolder, sharedDiskFile, unlessMissing, writtenMs } from './disk-folder.ts';
+import { FileReader } from './file-reader.ts';
+import type { JournalFile, ReadableFile } from './journal-folder.ts';
+import { type JournalContents, JournalReader, type JournalTaker } from './journal-reader.ts';
 import type { JournalEnd } from './journal-writer.ts';
 import { placeOf } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
 import { openWindow } from './window.ts';
+
+export interface ReadOptions {
+  /** Whether fill() verifies every batch that is not trimmed, rather than only the end of the store. */
+  readonly verifiesAll?: boolean;
+  /** Called after each read from the file, with the total number of bytes read so far. */
+  readonly onRead?: (bytes: number) => void;
+}
+
+/** Makes a JournalReader decode and verify all batches. */
+const DISCARDING_TAKER: JournalTaker = { begin() {}, entry() {}, absent() {}, trimmed() {} };
+
+const NO_WRITES: Omit<JournalFile, keyof ReadableFile> = {
+  write: refuse,
+  sync: refuse,
+  close: refuse,
+};
 
 export class ReadOnlyStore implements Disposable {
   readonly directory: string;
@@ -22,11 +38,14 @@ export class ReadOnlyStore implements Disposable {
   readonly bytes: number;
   readonly #file: JournalFile;
   readonly #writtenMs: number | undefined;
+  readonly #options: ReadOptions;
+  #bytesRead = 0;
   #contents: JournalContents | undefined;
   #memory: LogMemory | undefined;
 
   /** Reads the shape, also of a store that is open elsewhere. ERR_INVALID_ARGUMENT if there is no store. */
-  constructor(directory: string) {
+  constructor(directory: string, options: ReadOptions = {}) {
+    this.#options = options;
     this.directory = resolve(directory);
     this.#file = toRead(this.directory);
     try {
@@ -60,9 +79,15 @@ export class ReadOnlyStore implements Disposable {
    * Opens a window on the store, in a log that no other thread knows yet. ERR_CORRUPT with file and offset.
    */
   fill(memory: LogMemory): undefined {
-    this.#contents = new JournalReader(this.#file, STORE_NAME, this.shape).look();
+    const reader = new JournalReader(
+      { ...NO_WRITES, ...this.#counted(this.#file) },
+      STORE_NAME,
+      this.shape,
+    );
+    this.#contents = reader.look(this.#options.verifiesAll ? DISCARDING_TAKER : undefined);
     openWindow(memory, { file: this.#file, shape: this.shape }, this.#contents, 0);
-    readFromStore(memory);
+    const shared = sharedDiskFile(() => memory.sharedFile.descriptor());
+    memory.file = new FileReader(memory, this.#counted(shared));
     this.#memory = memory;
   }
 
@@ -76,9 +101,25 @@ export class ReadOnlyStore implements Disposable {
     this.#file.close();
   }
 
+  #counted(file: ReadableFile): ReadableFile {
+    return {
+      size: () => file.size(),
+      read: (bytes, at) => {
+        const count = file.read(bytes, at);
+        this.#bytesRead += count;
+        this.#options.onRead?.(this.#bytesRead);
+        return count;
+      },
+    };
+  }
+
   #lastWrittenMs(): number | undefined {
     return unlessMissing(() => writtenMs(join(this.directory, STORE_NAME)));
   }
+}
+
+function refuse(): never {
+  throw new Error('a read-only store is only read');
 }
 
 function toRead(directory: string): JournalFile {

@@ -1,16 +1,16 @@
 /** All lines of an export, for `tangolog export` and `tango.export()` (docs/store-tools.md). */
 import { TangoError } from '../../actors/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import type { Fields, ObjectSource } from './class-lines.ts';
+import type { ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
-import { firstLine, lastLine } from './export-marks.ts';
+import { type ExportedSizes, firstLine, lastLine } from './export-marks.ts';
 import { lineOf } from './json-lines.ts';
 
 export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
   /** For the first line. */
-  readonly sizes: Fields;
+  readonly sizes: ExportedSizes;
   /** Called for an object that cannot be exported, which is left out. Without it, the export fails. */
   readonly leftOut?: (object: NamedObject, why: TangoError) => void;
 }

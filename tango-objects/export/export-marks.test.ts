@@ -6,7 +6,8 @@ import { fieldsOf, lineOf } from './json-lines.ts';
 
 const marks = suite('export-marks');
 
-const FIRST = lineOf(firstLine({ logBytes: 262_144 }));
+const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
+const FIRST = lineOf(firstLine({ ...SIZES, logBytes: 262_144 }));
 const [A, B, C] = ['a', 'b', 'c'].map((value) => lineOf({ object: 'm', class: 'list', value }));
 const LAST = lineOf(lastLine(3));
 

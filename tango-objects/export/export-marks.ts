@@ -2,6 +2,7 @@
  * The first and the last line of an export: what its store was made with, and that it is whole. People cut,
  * join, filter and sort exports, so a file may have several of either, or none.
  */
+import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
@@ -10,10 +11,21 @@ import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 const FORMAT = 2;
 /** Its exports have no last line. */
 const ENDLESS_FORMAT = 1;
-const SIZES = ['logBytes', 'entryBytesMax', 'storageUnits', 'replicas', 'backpointers'];
+/** The sizes that every first line written by tangolog has. */
+const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
-export function firstLine(sizes: Fields): Fields {
-  return { tangolog: FORMAT, ...sizes };
+/** `logBytes` is Infinity for a log without a limit. */
+export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
+
+/** Earlier versions wrote their default of 256 MiB as `logBytes`, so a chosen 256 MiB is marked. */
+export function firstLine(sizes: ExportedSizes): Fields {
+  const { logBytes } = sizes;
+  return {
+    tangolog: FORMAT,
+    ...(Number.isFinite(logBytes) && { logBytes }),
+    ...(logBytes === NOMINAL_LOG_BYTES && { hasLimit: true }),
+    ...Object.fromEntries(SIZES.map((name) => [name, sizes[name]])),
+  };
 }
 
 /** `lines`: how many there are between the first and the last one. */
@@ -49,11 +61,14 @@ export class ExportMarks {
       this.#lines += countOf(fields, 'lines');
       return {};
     }
-    checkFields(fields, [], SIZES);
+    checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit']);
+    const { hasLimit, logBytes, ...sizes } = fields;
+    if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
     this.isOwn = SIZES.every((name) => name in fields);
     if (Number(format) <= ENDLESS_FORMAT) this.#isEndless = true;
     else this.#begun++;
-    return fields as OpenOptions;
+    const isOldDefault = this.isOwn && logBytes === NOMINAL_LOG_BYTES && !hasLimit;
+    return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
 
   /** Returns what may be missing, a sentence each. Without `isPartial`, throws if the end is. */

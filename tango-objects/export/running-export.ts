@@ -25,9 +25,8 @@ export async function* runningExport(
   const objects = await copies.follow((all) => chosen(all, names));
   // Only a full or failed disk lets the export contain changes that are not durable.
   await world.run(untilDurableOrRefused(world.client, world.playback.position));
-  const { logBytes, entryBytesMax, storageUnits, replicas, backpointers } =
-    world.client.memory.sizes;
-  const sizes = { logBytes, entryBytesMax, storageUnits, replicas, backpointers };
+  const { memory } = world.client;
+  const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
     yield line;
     if (isTurnOver()) await nextTurn();

@@ -3,9 +3,12 @@
  * those that move money is killed as well. A round ends when the time is up, when a journal is full, or on a
  * signal.
  */
+
 import { extname } from 'node:path';
+import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { Tango } from '../../../index.ts';
 import { count, grouped } from '../../text/counted-words.ts';
+import { withProgress } from '../../text/delayed-progress.ts';
 import { humanise } from '../../text/table.ts';
 import { type ProgressStream, RateMeter } from '../progress.ts';
 import {
@@ -47,9 +50,9 @@ export async function runMoneyJob(
   stream: ProgressStream,
   stop: AbortSignal,
 ): Promise<LinkReport> {
-  await using tango = await openRunLog(options, MONEY_ENTRY_BYTES);
+  await using tango = await whileOpening(options, () => openRunLog(options, MONEY_ENTRY_BYTES));
   const threads = Array.from({ length: options.threads }, (_, thread) => thread);
-  const bank = await Bank.of(tango, options, threads);
+  const bank = await whileOpening(options, () => Bank.of(tango, options, threads));
   const found = bank.accounts.size;
   const accounts = Math.max(found, options.accounts);
   await bank.open(tango, accounts);
@@ -65,6 +68,11 @@ export async function runMoneyJob(
   const job = new MoneyJob(tango, bank, { ...options, accounts }, books.counted, stop);
   await job.run(stream);
   return job.report();
+}
+
+/** Shows progress if opening a store on disk takes long. */
+function whileOpening<T>({ directory }: RunOptions, task: () => Promise<T>): Promise<T> {
+  return directory === undefined ? task() : withProgress('opening the store', task);
 }
 
 class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NAMES> {
@@ -102,14 +110,14 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     countedBefore: number,
     stop: AbortSignal,
   ) {
-    const { threads, accounts, window, logBytes } = options;
+    const { threads, accounts, window } = options;
     const workload = { threads, accounts, window };
     super(tango, options, { entry: ENTRY, workload, names: COUNTER_NAMES }, stop);
     this.#bank = bank;
     this.#options = options;
     this.#countedBefore = countedBefore;
     this.#balancesBefore = new Map(bank.accounts);
-    const most = Math.floor(logBytes / (LOG_BYTES_A_TRANSFER * threads));
+    const most = Math.floor(nominalBytes(options) / (LOG_BYTES_A_TRANSFER * threads));
     this.#journalTransfers = Math.min(most, JOURNAL_TRANSFERS_MAX);
   }
 

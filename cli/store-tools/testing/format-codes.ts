@@ -112,6 +112,7 @@ range fields: gte gt lte lt prefix reverse offset limit
 map state length: 4
 log-map state length: 7
 locks state length: 6
+checkpoint index fields: covered limit limitBefore aborted relocated sections
 `;
 
 /** The rows of format 1 come first. */

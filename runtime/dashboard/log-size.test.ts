@@ -1,0 +1,42 @@
+/** How the size of a log is shown with and without a limit, in memory and on disk. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../actors/log-memory.ts';
+import { open } from '../open.ts';
+import { FiguresReader } from './log-figures.ts';
+import { panels } from './panels.ts';
+
+const sizes = suite('size of a log in the dashboard');
+const folder = mkdtempSync(join(tmpdir(), 'tangolog-size-'));
+const logBytes = 8 * 2 ** 20;
+
+sizes.after(() => rmSync(folder, { recursive: true }));
+
+for (const [what, options, log, unit] of [
+  ['in memory', {}, /: 1(\.\d+)? MB, no limit/, /B in memory/],
+  ['in memory with a limit', { logBytes }, /: 1(\.\d+)? MB, 1\d % of 8.39 MB/, /\d % full/],
+  ['on disk', { directory: join(folder, 'a') }, /MB on disk, no limit/, /B in memory/],
+  [
+    'on disk with a limit',
+    { directory: join(folder, 'b'), logBytes },
+    /MB on disk, 1\d % of 8.39 MB/,
+    /B in memory/,
+  ],
+] as const) {
+  sizes(what, async () => {
+    await using tango = await open(options);
+    const entries = Array.from({ length: 24 }, () => new Uint8Array(50_000));
+    await Promise.all(entries.map((entry) => tango.log.append(entry)));
+    const memory = new LogMemory(tango.handle.buffers);
+    const figures = new FiguresReader({ memory, link: { thread: 0 }, clock: performance }).read();
+    // As `tangolog top` receives them.
+    const { chains } = panels(JSON.parse(JSON.stringify(figures)));
+    assert.match(chains, log);
+    assert.match(chains, unit);
+  });
+}
+
+sizes.run();
