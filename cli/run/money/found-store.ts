@@ -3,7 +3,7 @@ import { hasStore } from '../../../runtime/journal/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/tango-map.ts';
 import { isLocks } from '../../../tango-objects/watching/object-info.ts';
 import { withStored } from '../../store-tools/stored-log.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
+import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECTS } from './bank.ts';
 
 /** Rejects if the directory has a store with other objects, and as `open`. Changes nothing there. */
