@@ -108,6 +108,9 @@ export class Tango implements AsyncDisposable {
     if (isOwnerGone) pollOwnerWhileBlocked(link, this.#gate, isOwnerGone, () => this.ownerClosed());
   }
 
+  /** @internal Does nothing. Released type declarations include it. */
+  async settleIn(): Promise<void> {}
+
   /**
    * The object of that name: its view in this thread, the same one each time. Creates it where there is
    * none; a name has one type until it is dropped. Plays the object's history first. Rejects with
