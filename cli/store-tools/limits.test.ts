@@ -67,7 +67,7 @@ limits('import and verify report their progress', async () => {
   const report = (describe: () => string): void => void texts.push(describe());
   await verifyStore(await imported(SIZES, { report }), report);
   assert.is(texts[0], 'imported 1 line');
-  assert.match(String(texts.at(-1)), /^read [\d.]+ [kM]B from a store of [\d.]+ [kM]B$/);
+  assert.match(String(texts.at(-1)), /^reading the store, [\d.]+ [kM]B so far$/);
 });
 
 limits('verify finds damage in old history, which opening does not read', async () => {

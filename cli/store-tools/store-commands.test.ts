@@ -34,21 +34,28 @@ interface Ended {
   readonly err: string;
 }
 
+/** On a slow machine, any command may take long enough to show its progress. */
+function withoutProgress(err: string): string {
+  return err.replace(/^progress: .*\n/gm, '');
+}
+
 /** Runs the command line in this process. */
 async function run(...args: readonly string[]): Promise<Ended> {
   const { stdout, stderr } = process;
   const written = { out: '', err: '' };
-  const [writeOut, writeErr] = [stdout.write, stderr.write];
+  const [writeOut, writeErr, { isTTY }] = [stdout.write, stderr.write, stderr];
+  stderr.isTTY = false;
   stdout.write = (piece: string | Uint8Array) => {
     written.out += typeof piece === 'string' ? piece : Buffer.from(piece).toString('latin1');
     return true;
   };
   stderr.write = (text) => Boolean((written.err += text)) || true;
   try {
-    return { code: await tangolog(args), ...written };
+    return { code: await tangolog(args), out: written.out, err: withoutProgress(written.err) };
   } finally {
     stdout.write = writeOut;
     stderr.write = writeErr;
+    stderr.isTTY = isTTY;
   }
 }
 
@@ -195,7 +202,7 @@ function inShell(command: string): Ended {
     encoding: 'utf8',
     timeout: RUN_MS_MAX,
   });
-  return { code: status, out: stdout, err: stderr };
+  return { code: status, out: stdout, err: withoutProgress(stderr) };
 }
 
 if (existsSync('/dev/full')) {
@@ -264,7 +271,7 @@ commands('an import that waits for its input is interrupted, and leaves nothing'
     await within(RUN_MS_MAX, 'an import', begun());
     child.kill('SIGTERM');
     assert.is(await within(RUN_MS_MAX, 'its end', ended), 1, err);
-    assert.is(err, 'ERR_ABORTED: the import was interrupted\n');
+    assert.is(withoutProgress(err), 'ERR_ABORTED: the import was interrupted\n');
   } finally {
     child.kill('SIGKILL');
   }

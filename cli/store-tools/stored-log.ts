@@ -25,8 +25,8 @@ export async function withStored<T>(
   { report, verifiesAll = false }: StoredOptions = {},
 ): Promise<T> {
   const onRead = (bytes: number): void =>
-    report?.(() => `read ${shortBytes(bytes)} from a store of ${shortBytes(store.bytes)}`);
-  using store: ReadOnlyStore = new ReadOnlyStore(directory, { verifiesAll, onRead });
+    report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
+  using store = new ReadOnlyStore(directory, { verifiesAll, onRead });
   await store.checkAlone();
   await using tango = await openReadOnly(store).catch(async (error: unknown) => {
     // What looks damaged may be what another process is writing.
