@@ -180,7 +180,7 @@ commands(
       const ended = new Promise((resolve) => child.once('close', resolve));
       child.stdin.end(Buffer.from(`\ufeff${EXPORT.replaceAll('\n', '\r\n')}`, 'utf16le'));
       assert.is(await within(RUN_MS_MAX, 'an import', ended), 0, told);
-      assert.is(told, `imported 2 objects into ${copy}\n`);
+      assert.is(withoutProgress(told), `imported 2 objects into ${copy}\n`);
     } finally {
       child.kill('SIGKILL');
     }
