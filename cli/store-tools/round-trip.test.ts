@@ -60,14 +60,23 @@ async function copied(
     for await (const line of tango.export()) running += line;
   });
   const text = await exported(store);
-  // close() gives back a job that runs, with its attempt.
-  const runningJob = /^.*"class":"jobs","key":"running".*\n/m;
-  assert.fixture(running.replace(runningJob, ''), text.replace(runningJob, ''));
+  // close() gives back a running job. A checkpoint changes how the state of an own class is encoded.
+  const changing = /^.*"class":("jobs","key":"running"|"journal").*\n/gm;
+  assert.fixture(running.replace(changing, ''), text.replace(changing, ''));
+  if (running !== text) assert.equal(await journalIn(running), await journalIn(text));
   const copy = newPlace();
   await importStore(copy, pieceOf(text));
   assert.equal(readdirSync(copy), ['log'], 'nothing else is left there');
   assert.is(await exported(copy), text);
   return { copy, text };
+}
+
+/** What an import of `text` has in the object `journal`. */
+async function journalIn(text: string): Promise<unknown> {
+  const directory = newPlace();
+  await importStore(directory, pieceOf(text));
+  await using tango = await open({ directory });
+  return (await tango.object(Journal, 'journal')).lines;
 }
 
 /** The lines of an object, without what is the same in all of them. */
