@@ -8,7 +8,8 @@
  */
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open, type Tango } from '../../index.ts';
-import { describeSize, readLogSize } from '../../runtime/dashboard/log-size.ts';
+import { readLogSize } from '../../runtime/dashboard/log-size.ts';
+import { describeSize } from '../../runtime/dashboard/shown-figures.ts';
 import { count } from '../text/counted-words.ts';
 import { humanise } from '../text/table.ts';
 import { Faults, type RunEvent } from './faults.ts';

@@ -1,11 +1,12 @@
 /** The figures of a dashboard as lines of text, 80 columns wide. */
 import { describeTenants } from '../../runtime/dashboard/log-changes.ts';
 import type { LogFigures, ThreadFigures } from '../../runtime/dashboard/log-figures.ts';
-import { describeSize, unitUsage } from '../../runtime/dashboard/log-size.ts';
+import { unitUsage } from '../../runtime/dashboard/log-size.ts';
 import {
   ago,
   COUNTS,
   counted,
+  describeSize,
   percent,
   RATES,
   short,

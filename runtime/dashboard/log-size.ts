@@ -1,7 +1,6 @@
-/** The size of a log and of its units, as the dashboard and the command line show it. */
+/** The size of a log and of its units, for the dashboard and the command line. */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
-import { percent, shortBytes } from './shown-figures.ts';
 
 /** Sizes are sums over the chains, and count one replica. */
 export interface LogSize {
@@ -23,13 +22,6 @@ export function readLogSize(memory: LogMemory): LogSize {
     hasWindow: sizes.hasWindow === true,
     chunkBytes: memory.unit(0).chunks.chunkBytes,
   };
-}
-
-/** `12 MB, 4 % of 268 MB`, or `12 MB on disk, no limit`. */
-export function describeSize({ bytes, limit, hasWindow }: LogSize): string {
-  const used = `${shortBytes(bytes)}${hasWindow ? ' on disk' : ''}`;
-  if (limit === undefined) return `${used}, no limit`;
-  return `${used}, ${percent(bytes / limit)} of ${shortBytes(limit)}`;
 }
 
 /**

@@ -4,8 +4,18 @@ import type { UnitStats } from '../stats/tango-stats.ts';
 import { type Html, html } from './html.ts';
 import { describeTenants } from './log-changes.ts';
 import type { LogFigures, ThreadFigures } from './log-figures.ts';
-import { describeSize, type LogSize, unitUsage } from './log-size.ts';
-import { ago, COUNTS, counted, percent, RATES, short, shortBytes, whole } from './shown-figures.ts';
+import { type LogSize, unitUsage } from './log-size.ts';
+import {
+  ago,
+  COUNTS,
+  counted,
+  describeSize,
+  percent,
+  RATES,
+  short,
+  shortBytes,
+  whole,
+} from './shown-figures.ts';
 import { PLACES, type Place, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';

@@ -1,6 +1,7 @@
 /** The figures that page and terminal show, and how they write numbers: three digits and a unit. */
 import type { ThreadCounter } from '../../actors/thread-counters.ts';
 import type { Rates } from './log-figures.ts';
+import type { LogSize } from './log-size.ts';
 
 interface ShownRate {
   readonly title: string;
@@ -67,6 +68,13 @@ export function percent(share: number): string {
   const value = 100 * share;
   if (value > 0 && value < 1) return '< 1 %';
   return value < 100 && value > 99 ? '> 99 %' : `${Math.round(value)} %`;
+}
+
+/** `12 MB, 4 % of 268 MB`, or `12 MB on disk, no limit`. */
+export function describeSize({ bytes, limit, hasWindow }: LogSize): string {
+  const used = `${shortBytes(bytes)}${hasWindow ? ' on disk' : ''}`;
+  if (limit === undefined) return `${used}, no limit`;
+  return `${used}, ${percent(bytes / limit)} of ${shortBytes(limit)}`;
 }
 
 /** Each unit is a thousand of the one before. */

@@ -75,9 +75,7 @@ export class ReadOnlyStore implements Disposable {
     return last && placeOf(last.index, this.shape.segmentBytes) + offset;
   }
 
-  /**
-   * Opens a window on the store, in a log that no other thread knows yet. ERR_CORRUPT with file and offset.
-   */
+  /** Opens a window on the store, in a log that no other thread knows yet. Throws ERR_CORRUPT. */
   fill(memory: LogMemory): undefined {
     const reader = new JournalReader(
       { ...NO_WRITES, ...this.#counted(this.#file) },
