@@ -144,7 +144,8 @@ async function writeObjects(
   });
   const mayExceed = logBytes !== undefined && chosen === undefined && marks.isOwn;
   const dataBytesMax = tango.stats().memory.limit;
-  if (mayExceed) new LogMemory(tango.handle.buffers).usage.setLimit(Number.POSITIVE_INFINITY);
+  const { usage } = new LogMemory(tango.handle.buffers);
+  if (mayExceed) usage.setLimit(Number.POSITIVE_INFINITY);
   const objects = new NewObjects(tango, marks);
   const describe = (): string => `imported ${count(objects.lines, 'line')}`;
   if (sizes === undefined) await objects.take(first.value);
@@ -160,9 +161,9 @@ async function writeObjects(
   // What is in no entry of the log is in the checkpoint, and what was before is not needed.
   await tango.forget(await tango.checkpoint());
   await tango.flush();
-  const neededLogBytes = mayExceed
-    ? raisedLimit(logBytes, tango.stats().memory.used / dataBytesMax)
-    : undefined;
+  // The checkpoint has measured the data.
+  const share = usage.data().bytes / dataBytesMax;
+  const neededLogBytes = mayExceed ? raisedLimit(logBytes, share) : undefined;
   return { objects: objects.size, notes, neededLogBytes };
 }
 
