@@ -36,7 +36,7 @@ export interface Page {
 /** Reads batches through one buffer, which all segments of a thread share. */
 export class BatchLoader {
   reader!: BatchReader;
-  bytes = new Uint8Array(0);
+  bytes: Uint8Array = new Uint8Array(0);
   /** Of the segment that is being read: see displacementOf(). */
   displacement = 0;
   readonly #file: ReadableFile;
