@@ -28,6 +28,7 @@ const DISCARDING_TAKER: JournalTaker = { begin() {}, entry() {}, absent() {}, tr
 const NO_WRITES: Omit<JournalFile, keyof ReadableFile> = {
   write: refuse,
   sync: refuse,
+  truncate: refuse,
   close: refuse,
 };
 
