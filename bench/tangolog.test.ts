@@ -319,7 +319,7 @@ cli('prints its version, and the defaults and ranges of its options', async () =
   const words = help.out.replace(/\s+/g, ' ');
   assert.match(words, /--threads <n> threads that load the log, from 1 to 64 \(default: 2\)/);
   assert.match(words, /--no-faults do not kill threads in the middle of the load/);
-  assert.match(words, /--log-bytes <size> .*from 64KiB to 1GiB \(default: 256MiB\)/);
+  assert.match(words, /--log-bytes <size> .*from 64KiB to 1GiB; .* \(default: 256MiB\)/);
 });
 
 cli.run();

@@ -58,7 +58,7 @@ logUsage('shares the limit, the free disk space and the start of the state', () 
 
 logUsage('adds to a measurement what has changed since it began', () => {
   const usage = usageOf(10);
-  usage.track(Number.NEGATIVE_INFINITY, ENTRY_BYTES);
+  usage.noteBulkRemoval();
   assert.ok(usage.data().hasBulkRemovals);
   const moment = usage.moment();
   usage.add(300, 10);

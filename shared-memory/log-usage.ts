@@ -31,6 +31,8 @@ const MEASURED_TOTAL = 11;
 const FIELDS = 16;
 
 const SAMPLES = 2 ** 16;
+/** For a log that has no limit, or whose limit may be raised: 1 TiB in usual steps. Touched as it is used. */
+export const SAMPLES_UNBOUNDED = 2 ** 22;
 const [STEP_MIN, STEP_USUAL] = [256, 256 * 1024];
 const STEPS_PER_LIMIT = 256;
 /** The ring covers several times the history, since checkpoints lie between the changes. */

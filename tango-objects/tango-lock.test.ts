@@ -297,6 +297,8 @@ locks('costs nothing once no client holds it, and its tokens grow all the same',
   assert.is(await tango.lock('first'), first, 'the same one each time');
   await (await first.acquire()).release();
   assert.is((await (await other.lock('another')).acquire()).token, 1);
+  // Checkpoints have a stream of their own.
+  await tango.checkpoint();
   const { objects } = tango.stats().views;
   const { streams } = tango.stats().log;
   for (let i = 0; i < (IS_LONG ? 1000 : 200); i++) {

@@ -82,7 +82,8 @@ function importLines(lines: string) {
 
 function imported(lines: string): Promise<Tango> {
   const { directory, status, stderr } = importLines(lines);
-  assert.equal({ status, stderr }, { status: 0, stderr: '' });
+  const errors = stderr.replace(/^progress: .*\n/gm, '');
+  assert.equal({ status, errors }, { status: 0, errors: '' });
   return open({ directory });
 }
 

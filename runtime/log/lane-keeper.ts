@@ -11,6 +11,7 @@ import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
+import { ENTRY_BYTES } from './log-space.ts';
 
 /** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
@@ -36,7 +37,7 @@ export class LaneKeeper {
     const { length } = payload;
     if (length > PAYLOAD_BYTES_MAX) return DECLINED;
     const client = this.#client;
-    const { counters, flight } = client;
+    const { counters, flight, space } = client;
     const sequence = client.sequence + 1;
     const begunMs = sequence % APPENDS_PER_TIMED === 0 ? client.context.now() : undefined;
     let position = DECLINED;
@@ -67,7 +68,9 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    client.space.add(length, streams.length);
+    // LogSpace.add(), inlined: two more calls would be noticeable while this code is cold.
+    space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
+    if (space.pending >= space.flushBytes) space.flush();
     if (begunMs !== undefined) {
       counters.timed(client.context.now() - begunMs);
       client.onTimedAppend();

@@ -25,7 +25,7 @@ const UNSERVED_BYTES = 4 * 1024 * 1024;
 export interface Appended {
   readonly payload: Uint8Array;
   readonly streams: ArrayLike<number>;
-  /** It frees space, as a checkpoint or a deletion does: neither the limit nor a full disk refuses it. */
+  /** It frees space, as a checkpoint does: neither the limit nor a full disk refuses it. */
   readonly urgent: boolean;
   readonly kind: EntryKind;
 }

@@ -11,6 +11,8 @@ const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 const FLUSHES_PER_STEP = 8;
 /** Half of the alignment: the average padding of an entry. */
 const PADDING_BYTES = 4;
+/** What an entry without streams takes beside its payload. */
+export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
 /** Above this share of a unit, free space is counted in chunks: their unused ends begin to matter. */
 const COUNTED_SHARE = 1 / 4;
 
@@ -30,34 +32,34 @@ export class LogSpace {
   /** The bytes of this thread's appends that have begun and not ended. */
   inFlight = 0;
   readonly #client: SpaceClient;
-  readonly #streamBytes: number;
-  readonly #flushBytes: number;
+  readonly streamBytes: number;
+  readonly flushBytes: number;
   /** Appended by this thread, and not yet in the shared total. */
-  #pending = 0;
+  pending = 0;
 
   constructor(client: SpaceClient) {
     this.#client = client;
-    this.#streamBytes = client.memory.sequencer.headerWords * WORD_BYTES;
-    this.#flushBytes = client.memory.usage.step / FLUSHES_PER_STEP;
+    this.streamBytes = client.memory.sequencer.headerWords * WORD_BYTES;
+    this.flushBytes = client.memory.usage.step / FLUSHES_PER_STEP;
   }
 
   /** About the bytes that an entry takes, in memory and on disk. */
   footprint(payloadBytes: number, streams: number): number {
-    return ENTRY_HEADER_BYTES + streams * this.#streamBytes + payloadBytes + PADDING_BYTES;
+    return ENTRY_BYTES + streams * this.streamBytes + payloadBytes;
   }
 
   /** Counts an entry that this thread has put into the log. */
   add(payloadBytes: number, streams: number): void {
-    this.#pending += this.footprint(payloadBytes, streams);
-    if (this.#pending >= this.#flushBytes) this.flush();
+    this.pending += this.footprint(payloadBytes, streams);
+    if (this.pending >= this.flushBytes) this.flush();
   }
 
   /** Adds this thread's count to the shared total, and pauses appends if the disk is too far behind. */
   flush(): void {
-    if (this.#pending === 0) return;
+    if (this.pending === 0) return;
     const { sequencer, usage } = this.#client.memory;
-    usage.add(this.#pending, Math.max(0, sequencer.tail() - 1));
-    this.#pending = 0;
+    usage.add(this.pending, Math.max(0, sequencer.tail() - 1));
+    this.pending = 0;
     if (this.#backlog() <= BACKLOG_BYTES_MAX || sequencer.isPaused()) return;
     const half = usage.positionBefore(BACKLOG_BYTES_MAX / 2) + 1;
     sequencer.pauseUntilDurable(Math.min(half, sequencer.tail()));
@@ -113,7 +115,7 @@ export class LogSpace {
 
   /** The bytes from `position` on; by default, of all that is not trimmed. */
   used(position = this.#client.memory.sequencer.trimMark()): number {
-    return this.#client.memory.usage.bytesSince(position) + this.#pending;
+    return this.#client.memory.usage.bytesSince(position) + this.pending;
   }
 
   /** What the memory or the disk can still take, whatever the limit. */

@@ -18,6 +18,10 @@ class Unit {
     this.chunkBytes = chunkBytes;
   }
 
+  allocated(): number {
+    return this.count;
+  }
+
   isFree(chunk: number): boolean {
     return chunk >= this.used;
   }
@@ -44,7 +48,10 @@ function round(warmer: ChunkWarmer, unit: Unit): number {
 warming('touches what comes next, once, and never much at a time', () => {
   for (const chunkBytes of [MIB, 32 * MIB]) {
     const unit = new Unit(chunkBytes);
-    const client = { map: { units: () => [0] }, memory: { unit: () => ({ chunks: unit }) } };
+    const client = {
+      map: { units: () => [0] },
+      memory: { sizes: {}, unit: () => ({ chunks: unit, touch: unit.touch.bind(unit) }) },
+    };
     const warmer = new ChunkWarmer(client as unknown as LogAccess);
     assert.is(round(warmer, unit), 0, 'nothing is in use');
     unit.used = 2;

@@ -259,7 +259,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a trim takes no notice of what is held',
     file: TRIMMER,
-    edits: [['trimPrefix(client, position, lowestHold)', 'trimPrefix(client, position)']],
+    edits: [['trimPrefix(client, position, lowestNeeded)', 'trimPrefix(client, position)']],
     seenBy: [CHECKPOINTS, 'held after the checkpoint'],
   },
   {
@@ -267,7 +267,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     file: TRIMMER,
     edits: [
       ['yield* replacedTo(client, playback.loader)', 'playback.position'],
-      ['trimPrefix(client, position, lowestHold)', 'trimPrefix(client, position)'],
+      ['trimPrefix(client, position, lowestNeeded)', 'trimPrefix(client, position)'],
     ],
     seenBy: [CHECKPOINTS, 'a snapshot that is held is kept'],
   },

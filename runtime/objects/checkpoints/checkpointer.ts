@@ -18,7 +18,7 @@ import {
   encodingIndex,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { joinedPieces } from '../base/object-state.ts';
+import { joinedPieces, NO_DIGEST } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestIn } from '../playback/checkpoints-in-log.ts';
@@ -84,6 +84,7 @@ export class Checkpointer {
   /** How many bytes the last checkpoint took, and up to where the log is covered, as far as it was played. */
   #stateBytes = 0;
   #covered: Position = 0;
+  #lastSizes = new Map<ObjectId, number>();
   /** The bytes of the values that were appended again for this checkpoint; undefined: they stay. */
   #relocated: number | undefined;
 
@@ -100,7 +101,8 @@ export class Checkpointer {
   checkpointed({ sections, covered }: CheckpointIndex): void {
     this.turns.checkpointed(covered);
     this.#covered = Math.max(this.#covered, covered);
-    this.#stateBytes = dataBytesOf(sections.map(({ bytes }) => bytes));
+    this.#lastSizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
+    this.#stateBytes = dataBytesOf(this.#lastSizes.values());
     this.#world.client.memory.views.learnStates(this.#stateBytes);
   }
 
@@ -199,7 +201,10 @@ export class Checkpointer {
     this.#encoder.take(companion.players);
     yield* this.#encoder.encode();
     const states = new Map(
-      Array.from(this.#encoder.states, ([object, { length }]) => [object, length]),
+      Array.from(this.#encoder.states, ([object, { length, digest }]) => {
+        // Without its class, an object's state is a list of all its changes, which says little about its size.
+        return [object, digest === NO_DIGEST ? (this.#lastSizes.get(object) ?? length) : length];
+      }),
     );
     const dataBytes = dataBytesOf(
       states.values(),

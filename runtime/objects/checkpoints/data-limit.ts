@@ -11,12 +11,12 @@ import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { describeSizes, type LogClient, type Procedure } from '../records/log.ts';
+import { describeSizes, type LogClient, type Procedure, pause } from '../records/log.ts';
 import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { Compaction } from './compaction.ts';
 import { expireDue } from './due-entries.ts';
-import { type Growth, growthOf } from './growth.ts';
+import { type Growth, growthsOf } from './growth.ts';
 
 /** The log has to hold two checkpoints and the changes between them. */
 const DATA_SHARE = 0.45;
@@ -26,6 +26,7 @@ const NEAR_SHARE = 0.8;
 const TOLERANCE = 1 / 64;
 /** Refusals spend at most this share of the time on measuring. */
 const MEASURING_SHARE = 1 / 10;
+const RETRY_MS = 10;
 
 interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
@@ -115,7 +116,12 @@ export class DataLimit {
     yield* playback.playTo(client.tail());
     const find = (object: ObjectId): ObjectPlayer | undefined => hosted.healthy(object);
     return client.outside(() =>
-      playback.onTrial(() => changes.map(({ record }) => growthOf(record, find))),
+      playback.onTrial(() =>
+        growthsOf(
+          changes.map(({ record }) => record),
+          find,
+        ),
+      ),
     );
   }
 
@@ -130,8 +136,8 @@ export class DataLimit {
     const isInDoubt = (): boolean =>
       isRefused() ? this.#mayBeTooHigh(usage.data()) : this.#mayBeTooLow(usage.data());
     let hasMeasured = false;
-    // A checkpoint of this thread cancels the measurement, and takes one itself.
-    while (isInDoubt() && !(hasMeasured = yield* this.#tryMeasure()));
+    // A checkpoint of this thread cancels the measurement, and needs time to start.
+    while (isInDoubt() && !(hasMeasured = yield* this.#tryMeasure())) yield* pause(RETRY_MS);
     const hasExpiredSince =
       hasMeasured && isRefused() && (yield* expireDue(client, playback, now()));
     return hasExpired || hasMeasured || hasExpiredSince;
@@ -143,10 +149,8 @@ export class DataLimit {
     const max = dataBytesMax(client);
     // The parts of another process's checkpoint are untracked, and would cause one measurement after another.
     if (checkpointer.turns.isElsewhere && bytes > NEAR_SHARE * max) return false;
-    return (
-      hasBulkRemovals ||
-      (untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max)
-    );
+    if (hasBulkRemovals && client.context.now() >= this.#nextMeasurementMs) return true;
+    return untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max;
   }
 
   /** For changes that would be refused. */

@@ -1,4 +1,4 @@
-/** How much a change would add to the data, estimated before it is appended. */
+/** How much changes would add to the data, estimated before they are appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { ALWAYS_ALLOWED, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
@@ -10,47 +10,85 @@ import {
   type Update,
 } from '../records/record.ts';
 
+/** If encoding a state after each change would exceed this, the changes share one estimate. */
+const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
+
 export interface Growth {
   /** Negative if the change frees data, or must go through for another reason. */
-  readonly bytes: number;
+  bytes: number;
   /** Whether it also frees an unknown amount, which `bytes` leaves out. */
-  readonly hasBulkRemoval: boolean;
+  hasBulkRemoval: boolean;
 }
 
-/** Built-in objects estimate their own operations. For other classes, the change is applied and undone. */
-export function growthOf(
-  record: ObjectRecord,
+/** For each change, its updates of one object. */
+type Trial = Map<Growth, Update[]>;
+
+/** Built-in objects estimate their own operations. For other classes, the changes are applied and undone. */
+export function growthsOf(
+  records: readonly ObjectRecord[],
   find: (object: ObjectId) => ObjectPlayer | undefined,
-): Growth {
-  const unknown = new Map<ObjectPlayer, Update[]>();
-  let [bytes, hasBulkRemoval] = [0, false];
-  for (const update of record.kind === RecordKind.UPDATE ? [record] : record.updates) {
-    const player = find(update.object);
-    const growth = isDrop(update)
-      ? FREES_UNKNOWN
-      : player
-        ? player.growthOf?.(update)
-        : recordBytes(update);
-    if (growth === FREES_UNKNOWN) hasBulkRemoval = true;
-    else if (growth !== undefined) bytes += growth;
-    else if (player && !unknown.get(player)?.push(update)) unknown.set(player, [update]);
-  }
-  for (const [player, updates] of unknown) bytes += tryOut(player, updates);
-  return { bytes: hasBulkRemoval && bytes <= 0 ? bytes + ALWAYS_ALLOWED : bytes, hasBulkRemoval };
+): Growth[] {
+  const trials = new Map<ObjectPlayer, Trial>();
+  const freed = new Map<string, number>();
+  const growths = records.map((record) => {
+    const growth = { bytes: 0, hasBulkRemoval: false };
+    for (const update of record.kind === RecordKind.UPDATE ? [record] : record.updates) {
+      const player = find(update.object);
+      const bytes = estimate(update, player);
+      if (bytes === FREES_UNKNOWN) growth.hasBulkRemoval = true;
+      else if (bytes !== undefined) growth.bytes += creditedOnce(update, bytes, freed);
+      else if (player !== undefined) {
+        const trial: Trial = trials.get(player) ?? new Map();
+        trials.set(player, trial);
+        if (!trial.get(growth)?.push(update)) trial.set(growth, [update]);
+      }
+    }
+    return growth;
+  });
+  for (const [player, trial] of trials) tryOut(player, trial);
+  for (const one of growths) if (one.hasBulkRemoval && one.bytes <= 0) one.bytes += ALWAYS_ALLOWED;
+  return growths;
 }
 
-/** Changes that the object cannot apply count with their own length. */
-function tryOut(player: ObjectPlayer, updates: readonly Update[]): number {
+function estimate(update: Update, player: ObjectPlayer | undefined): number | undefined {
+  if (isDrop(update)) return FREES_UNKNOWN;
+  return player === undefined ? recordBytes(update) : player.growthOf?.(update);
+}
+
+/** All estimates refer to the same view. `freed`: by key, what the previous update of it was credited with. */
+function creditedOnce({ object, keys }: Update, bytes: number, freed: Map<string, number>): number {
+  if (keys.length !== 1 || (bytes >= 0 && freed.size === 0)) return bytes;
+  const key = `${object} ${keys[0]}`;
+  const before = freed.get(key) ?? 0;
+  freed.set(key, Math.max(0, -bytes));
+  return bytes < 0 ? Math.min(bytes + before, ALWAYS_ALLOWED) : bytes + before;
+}
+
+/** Adds to each growth what its updates add. Updates that the object cannot apply count with their length. */
+function tryOut(player: ObjectPlayer, trial: Trial): void {
+  let added: number[];
   try {
-    const before = player.state().length;
-    const undo = player.begin();
-    try {
-      for (const update of updates) player.make(update);
-      return player.state().length - before;
-    } finally {
-      undo();
-    }
+    added = measureEach(player, [...trial.values()]);
   } catch {
-    return updates.reduce((sum, update) => sum + recordBytes(update), 0);
+    added = Array.from(trial.values(), (updates) =>
+      updates.reduce((sum, one) => sum + recordBytes(one), 0),
+    );
+  }
+  for (const [i, growth] of [...trial.keys()].entries()) growth.bytes += added[i];
+}
+
+function measureEach(player: ObjectPlayer, changes: readonly (readonly Update[])[]): number[] {
+  let size = player.state().length;
+  const measuresEach = size * changes.length <= ENCODED_BYTES_MAX;
+  const grownBy = (): number => -size + (size = player.state().length);
+  const undo = player.begin();
+  try {
+    const added = changes.map((updates) => {
+      for (const update of updates) player.make(update);
+      return measuresEach ? grownBy() : 0;
+    });
+    return measuresEach ? added : added.fill(grownBy() / changes.length);
+  } finally {
+    undo();
   }
 }

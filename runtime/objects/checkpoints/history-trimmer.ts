@@ -92,7 +92,8 @@ export class HistoryTrimmer {
   *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
     const { client, lowestHold } = this.#world;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;
-    yield* trimPrefix(client, position, () => (this.lowestPin() < unpinnedTo ? 0 : lowestHold()));
+    const lowestNeeded = (): Position => (this.lowestPin() < unpinnedTo ? 0 : lowestHold());
+    yield* trimPrefix(client, position, lowestNeeded);
     for (const record of this.#replaced.keys())
       if (record < position) this.#replaced.delete(record);
   }
