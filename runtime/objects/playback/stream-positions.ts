@@ -54,8 +54,10 @@ export function* hasMany(
   streams: ObjectStreams,
   from: Position,
 ): Procedure<boolean> {
-  const { sequencer } = client.memory;
+  const { sequencer, usage } = client.memory;
   const tail = client.tail();
+  // Counting would read the history, which a checkpoint replaces.
+  if (from < usage.stateStart() && client.isEvicted(from)) return true;
   if (tail - from < MANY) return false;
   if (sequencer.knowsGrants(from) && from >= sequencer.trimMark()) {
     return isLong(client, streams, from, tail, MANY);
