@@ -98,15 +98,9 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
     prepare() {
       const bytes = readFileSync(join(directory, 'log'));
       // Damages the checkpoints as well as the history before them, but not the end of the file.
-      const value = 'x'.repeat(10_000);
-      const last = bytes.lastIndexOf(value) - bytes.length / 8;
-      for (
-        let at = bytes.indexOf(value);
-        at >= 0 && at < last;
-        at = bytes.indexOf(value, at + value.length)
-      ) {
-        bytes[at] ^= 1;
-      }
+      const [letter] = Buffer.from('x');
+      const end = bytes.lastIndexOf('xxxxxxxx') - bytes.length / 8;
+      for (let at = 10_000; at < end; at += 10_000) if (bytes[at] === letter) bytes[at] ^= 1;
       writeFileSync(join(directory, 'log'), bytes);
     },
     open: openWith,
