@@ -133,7 +133,8 @@ function* decide(client: LogAccess, owed: Rebuild, address: number): Procedure<b
     const isGranted = sequencer === NO_SEQUENCER || position < client.tail();
     yield* isGranted ? fillPosition(client, position) : takeToken(client);
   } catch (error) {
-    if (!(error instanceof TangoError)) throw error;
+    // Only a trim helps a full unit, so the rebuild ends, and the housekeeper tries again later.
+    if (!(error instanceof TangoError) || error.code === 'ERR_LOG_FULL') throw error;
   }
   return false;
 }
