@@ -156,7 +156,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'the journal takes the pen from a caller that writes',
     file: JOURNAL,
     edits: [['(holder > 0 && mayWrite(holder))', 'false']],
-    seenBy: [SIMULATION, LOST, { FIRST_SEED: '46' }],
+    seenBy: [SIMULATION, LOST, { FIRST_SEED: '54' }],
   },
   {
     what: 'the journal goes on from its own end after a caller has died',
