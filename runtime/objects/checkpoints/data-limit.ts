@@ -24,7 +24,9 @@ const DATA_SHARE = 0.45;
 const NEAR_SHARE = 0.8;
 /** The share of the maximum by which the estimate may be wrong before the data is measured again. */
 const TOLERANCE = 1 / 64;
-/** Refusals spend at most this share of the time on measuring. */
+/** After changes of this share of the maximum, nothing is refused without a new measurement. */
+const STALE_SHARE = 1 / 8;
+/** Until then, refusals spend at most this share of the time on measuring. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
 
@@ -156,7 +158,8 @@ export class DataLimit {
   /** For changes that would be refused. */
   #mayBeTooHigh({ hasBulkRemovals, bytesSinceMeasured }: DataEstimate): boolean {
     const { client, now } = this.#context;
-    if (hasBulkRemovals) return true;
+    // Threads that overwrite the same value at once each count the difference, so errors add up.
+    if (hasBulkRemovals || bytesSinceMeasured > STALE_SHARE * dataBytesMax(client)) return true;
     if (client.context.now() < this.#nextMeasurementMs) return false;
     // Other processes track their deletions in their own memory.
     const mayOthersHaveDeleted = client.gateway !== undefined && this.#tail !== client.tail();
