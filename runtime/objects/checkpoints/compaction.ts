@@ -70,6 +70,8 @@ export class Compaction {
   #retryAt = 0;
   /** The tail when a waiting change last made this thread compact. */
   #retriedAt: Position = -1;
+  /** The tail after the last checkpoint that was written only because a change had no space. */
+  #forcedAt: Position = -1;
   /** What tend() saw last. */
   #tended = { position: 0, pin: Number.POSITIVE_INFINITY };
   /** A hold that has kept a change waiting in vain. Later changes do not wait for it. */
@@ -136,8 +138,8 @@ export class Compaction {
     if (hasPinMoved || hasChanged) this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
-  /** Applies both rules once, and answers requests for a checkpoint. */
-  *run(): Procedure<void> {
+  /** Applies both rules once, and answers requests. `isForced`: writes a checkpoint even if none is due. */
+  *run(isForced = false): Procedure<void> {
     if (this.#isRunning) return;
     const { checkpointer, client, requests } = this.#context;
     this.#isRunning = true;
@@ -146,7 +148,7 @@ export class Compaction {
       const requested = requests.take();
       const written = client.counters.checkpoints;
       if (this.#isTrimDue()) yield* this.#trim();
-      if (this.#isCheckpointDue()) yield* this.#tryCheckpoint();
+      if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
       else if (requested !== undefined) yield* checkpointer.cover(requested);
       if (client.counters.checkpoints !== written) yield* this.#afterCheckpoint();
     } finally {
@@ -211,6 +213,12 @@ export class Compaction {
       const isHeld = client.space.used(hold) >= this.#garbageMin();
       // The change may be the commit that ends the hold.
       if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
+      // A change that was under way may have kept the last checkpoint from replacing anything.
+      if (!isHeld && !client.space.isBoundByDisk() && this.#forcedAt !== client.tail()) {
+        yield* this.#runUnlessRefused(true);
+        if (!this.isWriting) this.#forcedAt = client.tail();
+        continue;
+      }
       const mayEnd = client.space.isReclaiming() || (isHeld && hold !== this.#stuckHold);
       if (mayEnd && client.context.now() < endMs) continue;
       this.#stuckHold = hold;
@@ -270,11 +278,11 @@ export class Compaction {
     );
   }
 
-  *#tryCheckpoint(): Procedure<void> {
+  *#tryCheckpoint(isForced: boolean): Procedure<void> {
     const { checkpointer, client } = this.#context;
     const takesOver = this.#writer.isBlocked(this.#garbage.costMax());
     try {
-      yield* checkpointer.tryWrite(() => this.#isCheckpointDue(), { takesOver });
+      yield* checkpointer.tryWrite(() => isForced || this.#isCheckpointDue(), { takesOver });
     } catch (error) {
       this.#retryAt = client.memory.usage.total() + this.#garbageMin();
       throw error;
@@ -300,13 +308,13 @@ export class Compaction {
   }
 
   /** As run(), but a checkpoint goes on alone if the disk refuses writes: it may never end. */
-  *#runUnlessRefused(): Procedure<void> {
+  *#runUnlessRefused(isForced = false): Procedure<void> {
     const { client } = this.#context;
     // Deletions may have made a checkpoint possible that has failed before.
     if (this.#garbage.costMax() <= client.space.free() && this.#retriedAt !== client.tail())
       this.#retryAt = 0;
     const ended = new Settled<void>();
-    client.run(this.run(), ended);
+    client.run(this.run(isForced), ended);
     yield* untilRefused(client, ended.isSettled);
     this.#retriedAt = client.tail();
   }
