@@ -127,13 +127,16 @@ const PROGRAM = `const { attach, open } = await import(process.argv[1]);
   console.log(code, n > 100, map.get(0).length, other.get(0).length);
   process.exit();`;
 
-inLongRun(fullDisk)('accepts overwrites, refuses growth and serves reads on a small disk', async () => {
-  // No file gets larger than 2.75 MiB.
-  assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL true 4000 4000\n');
-  // There is room again.
-  const map = await (await logs.openWithThreads({ directory })).map<number, string>('m');
-  for (let i = 0; i < 1000; i++) await map.set(i % 100, 'y'.repeat(4000));
-  assert.is(map.get(0), 'y'.repeat(4000));
-});
+inLongRun(fullDisk)(
+  'accepts overwrites, refuses growth and serves reads on a small disk',
+  async () => {
+    // No file gets larger than 2.75 MiB.
+    assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL true 4000 4000\n');
+    // There is room again.
+    const map = await (await logs.openWithThreads({ directory })).map<number, string>('m');
+    for (let i = 0; i < 1000; i++) await map.set(i % 100, 'y'.repeat(4000));
+    assert.is(map.get(0), 'y'.repeat(4000));
+  },
+);
 
 fullDisk.run();

@@ -202,7 +202,8 @@ export class Checkpointer {
     yield* this.#encoder.encode();
     const states = new Map(
       Array.from(this.#encoder.states, ([object, { length, digest }]) => {
-        // Without its class, an object's state is a list of all its changes, which says little about its size.
+        // Without its class, an object's state is a list of all its changes, which says little about its
+        // size.
         return [object, digest === NO_DIGEST ? (this.#lastSizes.get(object) ?? length) : length];
       }),
     );

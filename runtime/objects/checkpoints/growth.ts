@@ -55,7 +55,9 @@ function estimate(update: Update, player: ObjectPlayer | undefined): number | un
   return player === undefined ? recordBytes(update) : player.growthOf?.(update);
 }
 
-/** All estimates refer to the same view. `freed`: by key, what the previous update of it was credited with. */
+/**
+ * All estimates refer to the same view. `freed`: by key, what the previous update of it was credited with.
+ */
 function creditedOnce({ object, keys }: Update, bytes: number, freed: Map<string, number>): number {
   if (keys.length !== 1 || (bytes >= 0 && freed.size === 0)) return bytes;
   const key = `${object} ${keys[0]}`;
