@@ -43,7 +43,7 @@ export interface CheckpointIndex extends KnownVerdicts {
 export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'relocated', 'sections'];
 export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
 const WHAT = 'the index of a checkpoint';
-/** How many properties come first: those of KnownVerdicts. */
+/** The number of KnownVerdicts properties, which are encoded first. */
 const VERDICTS = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 

@@ -307,7 +307,7 @@ export class Compaction {
       yield* untilTrimsKept(client);
   }
 
-  /** As run(), but a checkpoint goes on alone if the disk refuses writes: it may never end. */
+  /** Calls run(), but stops waiting if the disk refuses writes: the checkpoint may never end. */
   *#runUnlessRefused(isForced = false): Procedure<void> {
     const { client } = this.#context;
     // Deletions may have made a checkpoint possible that has failed before.
