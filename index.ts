@@ -4,13 +4,13 @@
 export type { UnitId } from './actors/actor-ids.ts';
 export type { ActorThreadStats } from './actors/actor-thread.ts';
 export type { Extent, Projection, Range } from './actors/projection.ts';
+export type { ThreadCounter } from './actors/thread-counters.ts';
 export {
   type PlainTangoError,
   TangoError,
   type TangoErrorCode,
   type TangoErrorDetails,
-} from './actors/tango-error.ts';
-export type { ThreadCounter } from './actors/thread-counters.ts';
+} from './common/tango-error.ts';
 export type { EtcdOptions } from './runtime/cluster/etcd/etcd-options.ts';
 export type { Dashboard, DashboardOptions } from './runtime/dashboard/dashboard.ts';
 export type { EntriesOptions } from './runtime/entries.ts';
@@ -65,7 +65,8 @@ export type {
   QueueChange,
   RegisterChange,
   SetChange,
-} from './tango-objects/described-changes.ts';
+} from './tango-objects/base/change-types.ts';
+export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
 export type { Job } from './tango-objects/jobs/job.ts';
 export type { JobChange } from './tango-objects/jobs/job-operation.ts';
 export type { JobOptions } from './tango-objects/jobs/job-options.ts';
@@ -75,8 +76,19 @@ export {
   TangoJobs,
   type WorkOptions,
 } from './tango-objects/jobs/tango-jobs.ts';
-export type { IndexRangeOptions, RangeIterator, RangeOptions } from './tango-objects/key-range.ts';
-export type { LockHold, LockHolder } from './tango-objects/lock-hold.ts';
+export { type LedgerEntriesOptions, TangoLedgers } from './tango-objects/ledgers/tango-ledgers.ts';
+export { TangoList } from './tango-objects/list/tango-list.ts';
+export type { LockHold, LockHolder } from './tango-objects/lock/lock-hold.ts';
+export {
+  type AcquireOptions,
+  type LockOptions,
+  TangoLock,
+} from './tango-objects/lock/tango-lock.ts';
+export type {
+  IndexRangeOptions,
+  RangeIterator,
+  RangeOptions,
+} from './tango-objects/map/key-range.ts';
 export type {
   ExpiryOptions,
   IndexDefinition,
@@ -85,7 +97,13 @@ export type {
   LogMapOptions,
   MapOptions,
   ValueCodec,
-} from './tango-objects/map-options.ts';
+} from './tango-objects/map/map-options.ts';
+export { TangoLogMap } from './tango-objects/map/tango-log-map.ts';
+export { TangoMap } from './tango-objects/map/tango-map.ts';
+export { TangoSortedMap } from './tango-objects/map/tango-sorted-map.ts';
+export type { MetricsOptions } from './tango-objects/monitoring/metrics.ts';
+export { mergeMetrics } from './tango-objects/monitoring/metrics-text.ts';
+export type { ObjectInfo } from './tango-objects/monitoring/object-info.ts';
 export type { CreateOptions, NodeChange } from './tango-objects/namespace/node-changes.ts';
 export type {
   NodeEvent,
@@ -106,17 +124,7 @@ export type {
 } from './tango-objects/pool/pool-options.ts';
 export type { PoolStats, TangoPool, TaskTimes } from './tango-objects/pool/tango-pool.ts';
 export type { TaskModule } from './tango-objects/pool/task-types.ts';
+export { TangoQueue } from './tango-objects/queue/tango-queue.ts';
+export { TangoRegister } from './tango-objects/register/tango-register.ts';
+export { TangoSet } from './tango-objects/set/tango-set.ts';
 export { attach, type ExportOptions, open, Tango, TangoSnapshot } from './tango-objects/tango.ts';
-export { TangoCounter } from './tango-objects/tango-counter.ts';
-export { type LedgerEntriesOptions, TangoLedgers } from './tango-objects/tango-ledgers.ts';
-export { TangoList } from './tango-objects/tango-list.ts';
-export { type AcquireOptions, type LockOptions, TangoLock } from './tango-objects/tango-lock.ts';
-export { TangoLogMap } from './tango-objects/tango-log-map.ts';
-export { TangoMap } from './tango-objects/tango-map.ts';
-export { TangoQueue } from './tango-objects/tango-queue.ts';
-export { TangoRegister } from './tango-objects/tango-register.ts';
-export { TangoSet } from './tango-objects/tango-set.ts';
-export { TangoSortedMap } from './tango-objects/tango-sorted-map.ts';
-export type { MetricsOptions } from './tango-objects/watching/metrics.ts';
-export { mergeMetrics } from './tango-objects/watching/metrics-text.ts';
-export type { ObjectInfo } from './tango-objects/watching/object-info.ts';

@@ -1,5 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../common/tango-error.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
 import { inFlight } from '../shared-memory/testing/flights.ts';
@@ -12,7 +13,6 @@ import { allocateLog, type LogBuffers, LogMemory } from './log-memory.ts';
 import { Message, MessageType } from './message.ts';
 import { directoryOf, placeActors, settle } from './placement.ts';
 import { firstProjection } from './projection.ts';
-import { TangoError } from './tango-error.ts';
 import { type Behaviour, TEST_THREAD, type TestThreadData } from './testing/actor-system-worker.ts';
 
 const DEADLINE_MS = 10_000;

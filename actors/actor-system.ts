@@ -5,6 +5,8 @@
  */
 import { existsSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
+import { CAN_END_THREADS, refuseDeno } from '../common/other-runtimes.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import {
@@ -18,10 +20,8 @@ import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
 import { type Controlled, connectControl } from './control.ts';
 import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts';
-import { CAN_END_THREADS, refuseDeno } from './other-runtimes.ts';
 import { journalThread } from './placement.ts';
 import { bundledError, isMissingModule, startThread } from './start-thread.ts';
-import { TangoError } from './tango-error.ts';
 
 /** An orderly stop that takes longer is ended by terminate(). The journal has no such limit. */
 const STOP_MS_MAX = 2000;

@@ -3,9 +3,9 @@ import { runInNewContext } from 'node:vm';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../common/tango-error.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { type Controlled, connectControl, exposeControl } from './control.ts';
-import { TangoError } from './tango-error.ts';
 
 const DEADLINE_MS = 5000;
 

@@ -7,8 +7,8 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Endpoint } from 'comlink';
+import { TangoError } from '../common/tango-error.ts';
 import { requirePackage } from './start-thread.ts';
-import { TangoError } from './tango-error.ts';
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Method = (...args: unknown[]) => unknown;

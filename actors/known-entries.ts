@@ -1,7 +1,8 @@
 /** Which entries this version can interpret, when they come from a store or from a cluster. */
+
+import { unknownFormat } from '../common/unknown-format.ts';
 import { EntryKind } from '../shared-memory/entry-layout.ts';
 import { isCheckpointPart } from './stream-checkpoint.ts';
-import { unknownFormat } from './unknown-format.ts';
 
 /** The payload of a system entry that trims one position. No part of a stream checkpoint is as short. */
 export const TRIM_BYTES = 8;

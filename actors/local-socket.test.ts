@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../common/tango-error.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { listen, newAddress, readLine, removeLeftSockets } from './local-socket.ts';
-import { TangoError } from './tango-error.ts';
 
 const DEADLINE_MS = 5000;
 

@@ -9,7 +9,7 @@ import { lstatSync, readdirSync, readSync, statSync, unlinkSync } from 'node:fs'
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { TangoError } from './tango-error.ts';
+import { TangoError } from '../common/tango-error.ts';
 
 /** Structured-cloneable: where a thread listens, and what the others say first. */
 export interface SocketAddress {

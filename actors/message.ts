@@ -5,7 +5,9 @@ export type ActorId = number;
 /** Words of `extra` that a message can carry at most: stream ids, or stream headers. */
 export const EXTRA_WORDS_MAX = 320;
 
-/** What they mean: docs/messages.md. Requests are verbs; replies are facts, and follow them by one. */
+/**
+ * What they mean: docs/internals/messages.md. Requests are verbs; replies are facts, and follow them by one.
+ */
 export const MessageType = {
   SEQUENCER_NEXT: 1,
   SEQUENCER_GRANTED: 2,

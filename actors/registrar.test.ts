@@ -2,6 +2,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../common/tango-error.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
@@ -10,7 +11,6 @@ import type { SocketAddress } from './local-socket.ts';
 import { allocateLog, LogMemory } from './log-memory.ts';
 import { firstProjection } from './projection.ts';
 import { Attachment, Registrar } from './registrar.ts';
-import { TangoError } from './tango-error.ts';
 
 const DEADLINE_MS = 5000;
 const SIZES = {

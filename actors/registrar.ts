@@ -13,6 +13,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
+import { TangoError, type TangoErrorCode } from '../common/tango-error.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { hasNumbers } from '../shared-memory/process-table.ts';
 import { performance, setTimeout } from '../shared-memory/real-time.ts';
@@ -27,7 +28,6 @@ import {
   type SocketAddress,
 } from './local-socket.ts';
 import { type LogMemory, retireChunksOf } from './log-memory.ts';
-import { TangoError, type TangoErrorCode } from './tango-error.ts';
 
 interface Registration {
   readonly thread: ThreadIndex;

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
-import { TangoError } from './tango-error.ts';
+import { TangoError } from '../common/tango-error.ts';
 
 /** Options that load code of the application, and the type of code in the command line. */
 const FOREIGN =
@@ -110,6 +110,6 @@ export function bundledError(cause?: unknown): TangoError {
   const text =
     'tangolog starts threads from files of its own, which are not here: leave the package out of the ' +
     'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages, and for a standalone ' +
-    'server outputFileTracingIncludes) and install it beside, see docs/install.md';
+    'server outputFileTracingIncludes) and install it beside, see docs/start/install.md';
   return new TangoError('ERR_UNSUPPORTED', text, { cause });
 }

@@ -1,5 +1,5 @@
 /**
- * Measures what docs/figures.md shows, and writes it there, section by section:
+ * Measures what docs/reference/figures.md shows, and writes it there, section by section:
  *
  *   node dist/bench/figures.js                    all of it, which takes an hour or two
  *   node dist/bench/figures.js Objects 'On disk'  these sections
@@ -15,7 +15,7 @@ import { peersFolder } from './stores/peer-packages.ts';
 
 /** Only a checkout has the template. */
 const ROOT = join(peersFolder() ?? '.', '..', '..');
-export const PAGE = join(ROOT, 'docs', 'figures.md');
+export const PAGE = join(ROOT, 'docs', 'reference', 'figures.md');
 export const TEMPLATE = join(ROOT, 'bench', 'figures', 'figures.md.template');
 
 if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {

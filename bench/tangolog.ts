@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { EXIT_FAILED, hint, loadedFor, type MakeCommands, runCommands } from '../cli/commands.ts';
 import { UsageError } from '../cli/text/option-values.ts';
-import { show } from '../runtime/log/arguments.ts';
+import { show } from '../common/arguments.ts';
 import type { BenchOptions } from './experiments/bench-command.ts';
 
 const SWEEP_HELP = `

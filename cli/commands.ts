@@ -1,7 +1,7 @@
 /** The command line: `tangolog run`, `simulate`, `top`, and the tools for stores on disk. */
 import { createRequire } from 'node:module';
 import { Command, CommanderError } from 'commander';
-import { nearestWord, show } from '../runtime/log/arguments.ts';
+import { nearestWord, show } from '../common/arguments.ts';
 import { runCommand } from './run/run-command.ts';
 import { simulateCommand } from './simulate/simulate-command.ts';
 import { storeCommands } from './store-tools/store-commands.ts';

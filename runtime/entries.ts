@@ -1,7 +1,9 @@
 /** Iterating over the log, or over some of its streams, in log order. */
-import { TangoError } from '../actors/tango-error.ts';
+
+import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { nextTurn } from './log/abort.ts';
-import { checkKeys, checkPosition, checkSignal, checkStreams, invalid } from './log/arguments.ts';
+import { checkStreams } from './log/append-arguments.ts';
 import { type FeedSource, feedIterable, type Reach } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';

@@ -6,7 +6,7 @@ import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mailboxBytes } from '../actors/log-memory.ts';
-import { TangoError } from '../actors/tango-error.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { inLongRun, someOf } from '../shared-memory/testing/amounts.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { attach, open } from './open.ts';

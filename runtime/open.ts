@@ -4,23 +4,23 @@ import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
 import { type LogBuffers, LogMemory } from '../actors/log-memory.ts';
-import { refuseBun } from '../actors/other-runtimes.ts';
 import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
 import { threadEntry } from '../actors/start-thread.ts';
-import { TangoError } from '../actors/tango-error.ts';
 import { monitorPlace, Watched } from '../actors/watch.ts';
+import { abortedError, checkKeys } from '../common/arguments.ts';
+import { refuseBun } from '../common/other-runtimes.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { Figure } from '../shared-memory/journal-figures.ts';
-import { Pen } from '../shared-memory/journal-pen.ts';
+import { Pen } from '../shared-memory/journal-lock.ts';
 import type { ClusterMembership } from './cluster/clustered-log.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { StorePlace } from './journal/caller-step.ts';
 import type { FileIdentity } from './journal/disk-folder.ts';
-import type { Recovered } from './journal/kept-store.ts';
-import { abortedError, checkKeys } from './log/arguments.ts';
+import type { Recovered } from './journal/disk-store.ts';
 import { DEFAULT_TIMES, type LinkKind } from './log/client-options.ts';
 import { checkDurableEnd, waitForWriteLock } from './log/closing.ts';
 import { Deadline } from './log/deadline.ts';
@@ -73,7 +73,7 @@ async function openKept<T extends Tango>(
   directory: string,
   moves = false,
 ): Promise<T> {
-  const { KeptStore } = await import('./journal/kept-store.ts');
+  const { KeptStore } = await import('./journal/disk-store.ts');
   const store = await KeptStore.open(directory, options, moves);
   try {
     const all = store.optionsFor(options);

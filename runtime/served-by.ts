@@ -3,9 +3,9 @@
 import { homeIndexOf, unitActor } from '../actors/actor-ids.ts';
 import { gatewayThread, journalThread } from '../actors/placement.ts';
 import { NO_SEQUENCER } from '../actors/projection.ts';
-import { TangoError } from '../actors/tango-error.ts';
+import { invalid } from '../common/arguments.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
-import { invalid } from './log/arguments.ts';
 import type { LogAccess } from './log/log-access.ts';
 import type { TangoParts } from './tango-handle.ts';
 

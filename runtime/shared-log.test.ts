@@ -5,7 +5,7 @@ import { LatestProjection } from '../actors/layout-store.ts';
 import { capacityOf, LogMemory } from '../actors/log-memory.ts';
 import { Message, MessageType } from '../actors/message.ts';
 import { SequencerSteps } from '../actors/sequencer.ts';
-import { TangoError } from '../actors/tango-error.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { someOf } from '../shared-memory/testing/amounts.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import type { EntriesOptions } from './entries.ts';

@@ -4,16 +4,10 @@
  */
 import { slowTailOf } from '../actors/log-memory.ts';
 import type { Projection } from '../actors/projection.ts';
+import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
 import { type EntriesOptions, type LogAccess, readEntries } from './entries.ts';
 import { unlessAborted } from './log/abort.ts';
-import {
-  checkKeys,
-  checkPayload,
-  checkPosition,
-  checkSignal,
-  checkStreams,
-  invalid,
-} from './log/arguments.ts';
+import { checkPayload, checkStreams } from './log/append-arguments.ts';
 import { trimBelow, trimEntry } from './log/asked-trim.ts';
 import type { LogClient } from './log/log-client.ts';
 import {

@@ -1,15 +1,15 @@
 /** One thread's access to a log. */
 
 import type { ActorThreadStats } from '../actors/actor-thread.ts';
-import { TangoError } from '../actors/tango-error.ts';
 import type { ThreadCounter } from '../actors/thread-counters.ts';
+import { asSignal, checkFunction, checkInteger, checkKeys } from '../common/arguments.ts';
+import { TangoError } from '../common/tango-error.ts';
 import { apart } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
-import { asSignal, checkFunction, checkInteger, checkKeys } from './log/arguments.ts';
 import { flushBeforeLeaving } from './log/closing.ts';
+import { untilKept } from './log/durable-results.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
-import { untilKept } from './log/kept.ts';
 import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
@@ -262,7 +262,7 @@ export class Tango implements AsyncDisposable {
    * Moves the log, with everything in it, to an etcd cluster, and resolves to the log there. All threads go
    * on meanwhile; at the end this log is closed for each of them. If it fails, they go on here, unless the
    * code is ERR_CLOSED: then this log is closed, and `open` with `etcd` (and `directory`) has it.
-   * Whenever the process dies, one of the two is in charge: docs/cluster.md. Rejects with
+   * Whenever the process dies, one of the two is in charge: docs/operations/etcd.md. Rejects with
    * ERR_INVALID_ARGUMENT (also for a prefix that is used), ERR_UNSUPPORTED (in threads other than the owner,
    * without a sequencer), ERR_TRIMMED (`log.trim` or `log.trimPrefix` ran meanwhile), ERR_CLUSTER,
    * ERR_TIMEOUT, ERR_DISK_FULL, ERR_CLOSED.
@@ -323,7 +323,7 @@ export class Tango implements AsyncDisposable {
 
   /**
    * Counters, read from shared memory. Reading `memory` or `states` of the result starts measuring the
-   * objects in the background, and the first read blocks for up to 100 ms: docs/metrics.md.
+   * objects in the background, and the first read blocks for up to 100 ms: docs/operations/metrics.md.
    */
   stats(): TangoStats {
     const { memory, link } = this.#parts;
@@ -349,8 +349,9 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Shows the log while it runs, to browsers on this machine: docs/dashboard.md. Keeps no process alive, and
-   * ends with close(). Rejects with ERR_INVALID_ARGUMENT (also for a port that is not free), ERR_CLOSED.
+   * Shows the log while it runs, to browsers on this machine: docs/operations/dashboard.md. Keeps no process
+   * alive, and ends with close(). Rejects with ERR_INVALID_ARGUMENT (also for a port that is not free),
+   * ERR_CLOSED.
    */
   async dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
     this.#gate.check();

@@ -26,7 +26,7 @@
  *      | refused: why none is, 0: they are · whether the log is on     |
  *      | disk · the journal's figures: 7 doubles                       |  the thread with the pen
  *  528 +---------------------------------------------------------------+
- *      | the pen, and where the file ends (journal-pen.ts)             |
+ *      | the pen, and where the file ends (journal-lock.ts)             |
  *  640 +---------------------------------------------------------------+
  *      | history start (64 bit) · streams known                        |  under the lock
  *  704 +---------------------------------------------------------------+

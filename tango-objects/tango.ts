@@ -1,8 +1,9 @@
 /** Tango, with calls for the built-in objects. */
-import { refuseDeno } from '../actors/other-runtimes.ts';
-import { keepName, TangoError } from '../actors/tango-error.ts';
+
+import { checkKeys, invalid } from '../common/arguments.ts';
+import { refuseDeno } from '../common/other-runtimes.ts';
+import { keepName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
-import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
 import { inTurns, takeTurns } from '../runtime/log/turns.ts';
 import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
@@ -14,6 +15,7 @@ import { type MigrateOptions, Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
 import { apart } from '../shared-memory/real-time.ts';
+import { TangoCounter } from './counter/tango-counter.ts';
 import {
   prepareMigration,
   stopAtClose,
@@ -22,25 +24,24 @@ import {
   stopThreads,
 } from './jobs/job-shutdown.ts';
 import { TangoJobs } from './jobs/tango-jobs.ts';
-import { LockTable } from './lock-table.ts';
-import type { LogMapOptions, MapOptions } from './map-options.ts';
+import { TangoLedgers } from './ledgers/tango-ledgers.ts';
+import { TangoList } from './list/tango-list.ts';
+import { LockTable } from './lock/lock-table.ts';
+import { type LockOptions, lockWith, TangoLock } from './lock/tango-lock.ts';
+import type { LogMapOptions, MapOptions } from './map/map-options.ts';
+import { TangoLogMap } from './map/tango-log-map.ts';
+import { TangoMap } from './map/tango-map.ts';
+import { TangoSortedMap } from './map/tango-sorted-map.ts';
+import { type MetricsOptions, metricsText } from './monitoring/metrics.ts';
+import { type ObjectInfo, objectInfos } from './monitoring/object-info.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
 import { TangoPool } from './pool/tango-pool.ts';
 import type { TaskModule } from './pool/task-types.ts';
-import { TangoCounter } from './tango-counter.ts';
-import { TangoLedgers } from './tango-ledgers.ts';
-import { TangoList } from './tango-list.ts';
-import { type LockOptions, lockWith, TangoLock } from './tango-lock.ts';
-import { TangoLogMap } from './tango-log-map.ts';
-import { TangoMap } from './tango-map.ts';
-import { TangoQueue } from './tango-queue.ts';
-import { TangoRegister } from './tango-register.ts';
-import { TangoSet } from './tango-set.ts';
-import { TangoSortedMap } from './tango-sorted-map.ts';
-import { type MetricsOptions, metricsText } from './watching/metrics.ts';
-import { type ObjectInfo, objectInfos } from './watching/object-info.ts';
+import { TangoQueue } from './queue/tango-queue.ts';
+import { TangoRegister } from './register/tango-register.ts';
+import { TangoSet } from './set/tango-set.ts';
 
 /** How long close() waits for the tasks of pools. */
 const DRAIN_MS_MAX = 5000;
@@ -259,7 +260,7 @@ export class Tango extends TangoOfLog {
 
   /**
    * Figures of all threads of this process, and of the objects that are open in this one, as text for
-   * Prometheus: docs/metrics.md. Reads these objects. Throws ERR_INVALID_ARGUMENT, ERR_CLOSED.
+   * Prometheus: docs/operations/metrics.md. Reads these objects. Throws ERR_INVALID_ARGUMENT, ERR_CLOSED.
    */
   metrics(options: MetricsOptions = {}): string {
     return metricsText(this.world, this.stats(), options);
@@ -267,7 +268,7 @@ export class Tango extends TangoOfLog {
 
   /** @internal */
   protected override async objectPages(): Promise<ObjectPages> {
-    const { SurveyedPages } = await import('./watching/object-pages.ts');
+    const { SurveyedPages } = await import('./monitoring/object-pages.ts');
     return new SurveyedPages(this.world, this.stateSizes);
   }
 

@@ -1,5 +1,6 @@
 /** For tests: an actor thread that serves the storage units placed on it, or misbehaves. */
 import { isMainThread, workerData } from 'node:worker_threads';
+import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { block } from '../../shared-memory/testing/block.ts';
 import type { Actor } from '../actor.ts';
@@ -8,7 +9,6 @@ import { type ActorThreadData, runActorThread } from '../actor-thread.ts';
 import { LogMemory } from '../log-memory.ts';
 import type { ActorId } from '../message.ts';
 import { StorageUnit } from '../storage-unit.ts';
-import { TangoError } from '../tango-error.ts';
 
 export type Behaviour =
   | 'serve'

@@ -1,6 +1,6 @@
 /** What two runs measured alike: their common points, and why there is none. */
 import { flagOf, UsageError } from '../../cli/text/option-values.ts';
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 

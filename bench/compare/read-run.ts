@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { loadWorkloads } from '../sweep/load-workloads.ts';
 import { RUN_FORMAT, type RunFile } from '../sweep/run-file.ts';
 import { pointOf } from '../workloads/workload.ts';

@@ -9,7 +9,7 @@ import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
 import { describeMachine, readMachine } from '../../cli/text/machine.ts';
 import { textTable } from '../../cli/text/table.ts';
-import { nearestWord } from '../../runtime/log/arguments.ts';
+import { nearestWord } from '../../common/arguments.ts';
 import type { ExperimentRun } from '../harness/experiment.ts';
 import { listParameters, resultTable } from '../harness/result-table.ts';
 import { commitOfSource } from '../harness/source-commit.ts';

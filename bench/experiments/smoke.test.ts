@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { ETCD_VERSION } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { collectGarbage } from '../../tango-objects/testing/heap-bytes.ts';
+import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
 import { type Experiment, type ExperimentRun, runExperiment } from '../harness/experiment.ts';
 import { benchCommand } from './bench-command.ts';
 import { experimentNamed, experiments } from './experiments.ts';

@@ -1,6 +1,6 @@
 /**
- * Makes docs/figures.md of its template, of new results, and of the figures that it has. A figure in braces
- * is a result of an experiment, by its name and by the parameters that tell it from others:
+ * Makes docs/reference/figures.md of its template, of new results, and of the figures that it has. A figure
+ * in braces is a result of an experiment, by its name and by the parameters that tell it from others:
  *
  *   {get [keys=1000]}         its value             {set [] p99}               one of its details
  *   {get [keys=1000/9000]}    two values            {get [keys=1000] @lmdb}    what a peer has

@@ -1,5 +1,5 @@
 /** Appends with a fixed number of them under way: each one that ends begins the next. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import type { MailboxLink } from '../../runtime/log/mailbox-link.ts';

@@ -1,7 +1,7 @@
 /** All experiments of the papers, and how one is found. */
 
 import { UsageError } from '../../cli/text/option-values.ts';
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { corfuExperiments } from './corfu-experiments.ts';
 import type { PaperExperiment } from './paper-experiment.ts';
 import { tangoExperiments } from './tango-experiments.ts';

@@ -1,6 +1,6 @@
 /**
  * What the papers measured, as data: a report shows it beside our figures. `C…` is CORFU, `T…` is Tango, and
- * the numbers are those of the experiments in docs/papers.md.
+ * the numbers are those of the experiments in docs/internals/papers.md.
  */
 import { corfuValues } from './corfu-values.ts';
 import type { PaperSeries } from './paper-series.ts';

@@ -1,5 +1,5 @@
 /**
- * The other side of docs/moving.md, against the real stores: the ten things print what they claim,
+ * The other side of docs/guides/moving.md, against the real stores: the ten things print what they claim,
  * and what they leave, with some awkward data, comes through `tangolog import`. A store that is not installed
  * (`npm ci --prefix bench/peers`) is skipped; with `PEERS=1` it fails its test instead.
  */
@@ -38,7 +38,7 @@ guides.before.each(() => {
 guides.after.each(() => rmSync(folder, { recursive: true, force: true }));
 
 function writePrograms(page: string) {
-  const text = readFileSync(join(ROOT, `docs/${page}.md`), 'utf8');
+  const text = readFileSync(join(ROOT, `docs/guides/${page}.md`), 'utf8');
   const programs = programsOf(text).filter(({ needsPeer }) => needsPeer);
   for (const one of programs) writeFileSync(join(folder, one.name), onThisMachine(one, ''));
   return programs;

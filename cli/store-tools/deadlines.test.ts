@@ -6,8 +6,8 @@ import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { inStore } from '../../tango-objects/testing/any-store.ts';
-import { MAP_KINDS, openMap } from '../../tango-objects/testing/map-kinds.ts';
+import { inStore } from '../../tango-objects/testing/support/any-store.ts';
+import { MAP_KINDS, openMap } from '../../tango-objects/testing/support/map-kinds.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 

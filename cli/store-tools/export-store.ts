@@ -1,9 +1,9 @@
-/** Writes all objects of a store as lines of JSON (docs/store-tools.md). */
+/** Writes all objects of a store as lines of JSON (docs/operations/store-tools.md). */
 import { limitOf } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
-import { isLocks } from '../../tango-objects/watching/object-info.ts';
+import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withStored } from './stored-log.ts';

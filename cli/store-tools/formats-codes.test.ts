@@ -17,18 +17,18 @@ import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-fo
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
 import { COMMON_LENGTH, JOB_LENGTH_MAX } from '../../tango-objects/jobs/job-state.ts';
-import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock-lines.ts';
-import { RANGE_FIELDS } from '../../tango-objects/map-operation.ts';
-import { MAP_ENTRY_LENGTH } from '../../tango-objects/map-view.ts';
+import { SAVED_LEDGER_LENGTH } from '../../tango-objects/ledgers/tango-ledgers.ts';
+import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock/lock-queues.ts';
+import { RANGE_FIELDS } from '../../tango-objects/map/map-operation.ts';
+import { MAP_ENTRY_LENGTH } from '../../tango-objects/map/map-view.ts';
+import { LOG_MAP_ENTRY_LENGTH } from '../../tango-objects/map/tango-log-map.ts';
 import { NODE_FIELDS } from '../../tango-objects/namespace/node-tree.ts';
-import { SAVED_LEDGER_LENGTH } from '../../tango-objects/tango-ledgers.ts';
-import { LOG_MAP_ENTRY_LENGTH } from '../../tango-objects/tango-log-map.ts';
 import { FORMAT_CODES } from './testing/format-codes.ts';
 
 const DECISION =
   'What stores may hold has changed, and earlier versions would not understand it. If the newest format ' +
   'is not released yet, add these rows to its list in testing/format-codes.ts. Otherwise begin a new ' +
-  'format (docs/format.md#changing-the-format). Rows that are gone must stay readable.';
+  'format (docs/reference/format.md#changing-the-format). Rows that are gone must stay readable.';
 const CODES = Array.from({ length: 128 }, (_, code) => code);
 /** Operations are probed up to this length. */
 const LENGTH_MAX = 16;

@@ -15,7 +15,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FORMAT } from '../../runtime/journal/store-shape.ts';
 import { open } from '../../tango-objects/tango.ts';
-import { digestsIn, formatIn } from '../../tango-objects/testing/refused-opens.ts';
+import { digestsIn, formatIn } from '../../tango-objects/testing/disk/refused-opens.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';

@@ -1,13 +1,13 @@
-/** Makes a store from the lines of an export (docs/store-tools.md): all of it, or nothing. */
+/** Makes a store from the lines of an export (docs/operations/store-tools.md): all of it, or nothing. */
 import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { LogMemory } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { show } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
 import { hasStore } from '../../runtime/journal/store-directory.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
-import { show } from '../../runtime/log/arguments.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {

@@ -4,7 +4,7 @@ import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLocks } from '../../tango-objects/watching/object-info.ts';
+import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
 import { grouped } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { showBytes } from '../text/option-values.ts';

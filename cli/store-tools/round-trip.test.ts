@@ -13,12 +13,12 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { anyValue, checkRandom, inStore } from '../../tango-objects/testing/any-store.ts';
+import { anyValue, checkRandom, inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 

@@ -19,7 +19,7 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
-import { inStore } from '../../tango-objects/testing/any-store.ts';
+import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { runCommands as tangolog } from '../commands.ts';
 import { describeStore, type StoreReport } from './inspect-store.ts';
 

@@ -1,6 +1,6 @@
 /** `tangolog inspect`, `verify`, `export` and `import`: what they print, and how they end. */
 import { Command } from 'commander';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
 import { count } from '../text/counted-words.ts';
@@ -57,7 +57,7 @@ function exportCommand(onExit: (code: number) => void): Command {
     .argument('<dir>', DIRECTORY, directoryOf)
     .argument('[file]', 'to write, once all is exported; without it, or with -, standard output')
     .option('--gzip', 'compress, as if the name of the file ended in .gz')
-    .addHelpText('after', `\nThe lines are described in docs/store-tools.md.\n${EXIT}`)
+    .addHelpText('after', `\nThe lines are described in docs/operations/store-tools.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
       told(async () => {
         const { exportStore } = await import('./export-store.ts');
@@ -101,7 +101,7 @@ function importCommand(): Command {
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
     .option('--partial', 'import what is there of an export whose end is missing')
-    .addHelpText('after', `\nThe lines are described in docs/store-tools.md.\n${EXIT}`)
+    .addHelpText('after', `\nThe lines are described in docs/operations/store-tools.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
       told(async () => {
         const { importStore } = await import('./import-store.ts');

@@ -3,7 +3,7 @@
 import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { isLocks } from '../../tango-objects/watching/object-info.ts';
+import { isLocks } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withStored } from './stored-log.ts';

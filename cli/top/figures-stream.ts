@@ -1,7 +1,7 @@
 /** The figures of a dashboard as they come, an event a second. */
 import { get, type IncomingMessage } from 'node:http';
+import { show } from '../../common/arguments.ts';
 import { FIGURES_FORMAT, type LogFigures } from '../../runtime/dashboard/log-figures.ts';
-import { show } from '../../runtime/log/arguments.ts';
 import { UsageError } from '../text/option-values.ts';
 
 const ANSWER_MS_MAX = 10_000;

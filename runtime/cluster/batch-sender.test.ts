@@ -7,7 +7,7 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { Message } from '../../actors/message.ts';
 import { decodeMessage, encodeMessage, MESSAGE_WORDS_MAX } from '../../actors/message-codec.ts';
 import { gatewayThread } from '../../actors/placement.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import type { GatewayCalls } from '../log/log-access.ts';

@@ -8,7 +8,7 @@
 import { clientThreadOf } from '../../actors/actor-ids.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT } from '../../shared-memory/slots-layout.ts';
 import type { LogClient } from '../log/log-client.ts';

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TangoError } from '../../actors/tango-error.ts';
+import type { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { joinLog } from './clustered-log.ts';
 import { EtcdAdmin } from './testing/etcd-admin.ts';

@@ -1,9 +1,9 @@
 /** The owner's side of a log that follows a cluster's: joins the cluster, and takes the sizes of all. */
 import { isDeepStrictEqual } from 'node:util';
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
+import { invalid } from '../../common/arguments.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { firstIncarnation, processAfter } from '../../shared-memory/process-table.ts';
-import { invalid } from '../log/arguments.ts';
 import { allocateOrAdvise } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import { type ClusterOptions, joinCluster } from './etcd/etcd-log.ts';

@@ -4,7 +4,7 @@
  *
  *   session ends in the view table ──▶ what its thread had sent is in the log ──▶ all processes are told
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { Survivors } from '../../shared-memory/process-table.ts';
 import { type Stalls, sessionLookMs, sessionStalls } from '../../shared-memory/stalls.ts';
 import type { LogClient } from '../log/log-client.ts';

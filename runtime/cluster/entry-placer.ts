@@ -9,7 +9,7 @@
  * meanwhile, it finds what the head has, and counts it.
  */
 import { MessageType } from '../../actors/message.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { entryFootprint, payloadOffset } from '../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../shared-memory/entry-writer.ts';

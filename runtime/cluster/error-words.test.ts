@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { errorIn, putError } from './error-words.ts';
 
 const errorWords = suite('errors in messages');

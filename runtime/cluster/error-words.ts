@@ -1,6 +1,6 @@
 /** An error in the words of a message, with what it says of its cause. */
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
-import { type PlainTangoError, TangoError } from '../../actors/tango-error.ts';
+import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 
 const BYTES_MAX = 4 * EXTRA_WORDS_MAX;
 

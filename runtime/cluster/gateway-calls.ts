@@ -2,7 +2,7 @@
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp, highWord, lowWord } from '../../shared-memory/words.ts';

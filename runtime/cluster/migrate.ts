@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { LogToCopy } from '../journal/backup.ts';

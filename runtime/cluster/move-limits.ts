@@ -1,10 +1,10 @@
 /** Which limit a log gets when it moves to etcd, and whether every process can then hold it in memory. */
 import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { sharedDiskFile } from '../journal/disk-folder.ts';
 import { STORE_NAME } from '../journal/store-file.ts';
 import { readHeader } from '../journal/store-shape.ts';
-import { invalid } from '../log/arguments.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { get, type IncomingMessage, request } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { Tango } from '../tango.ts';
 import { openLight } from '../testing/in-thread-log.ts';

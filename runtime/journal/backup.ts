@@ -1,8 +1,8 @@
 /** A copy of a running log, as a store of its own: all that is below the tail of one moment. */
 import { randomInt } from 'node:crypto';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { firstIncarnation, processAfter, processOf } from '../../shared-memory/process-table.ts';
-import { untilDurableOrRefused } from '../log/kept.ts';
+import { untilDurableOrRefused } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';

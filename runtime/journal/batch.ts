@@ -1,5 +1,5 @@
 /**
- * What the journal writes at once: a batch of positions that follow each other (docs/format.md).
+ * What the journal writes at once: a batch of positions that follow each other (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
  *      | checksum of the header, seeded with the store's id and the    |
@@ -29,7 +29,7 @@
 
 import { crc32 } from 'node:zlib';
 import { checkEntryKind } from '../../actors/known-entries.ts';
-import { unknownFormat } from '../../actors/unknown-format.ts';
+import { unknownFormat } from '../../common/unknown-format.ts';
 import {
   ENTRY_KIND_SHIFT,
   EntryKind,

@@ -3,8 +3,8 @@
  * and being woken by it, takes as long as a sync. New segments, trims and errors are left to the journal.
  */
 import { join } from 'node:path';
-import { Pen } from '../../shared-memory/journal-pen.ts';
-import type { OwnStep } from '../log/kept.ts';
+import { Pen } from '../../shared-memory/journal-lock.ts';
+import type { OwnStep } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { DiskFolder, type FileIdentity, type PlaceCheck, placeCheck } from './disk-folder.ts';
 import { isFailedSync, type JournalFolder } from './journal-folder.ts';

@@ -2,7 +2,7 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 /** Why a directory is locked: for an open log, or while a backup or `tangolog import` writes a store. */
 export type DirectoryUse = 'open' | 'backup' | 'import';

@@ -10,7 +10,7 @@
 import { ftruncateSync, realpathSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { type DirectoryUse, lockedBy, readHolder, thisThread } from './directory-holder.ts';
 import { type FileIdentity, leadsTo } from './disk-folder.ts';

@@ -1,7 +1,7 @@
 /** A journal's files. Threads share descriptors: each call says where it reads or writes, and closes once. */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
 

@@ -1,13 +1,13 @@
 /** Reads below the window, on a simulated log without faults: the cases that random seeds do not reach. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../actors/tango-error.ts';
 import { NO_FAULTS } from '../../actors/testing/simulation/faults.ts';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { World } from '../../actors/testing/simulation/world.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { trimEntry } from '../log/asked-trim.ts';
 import { Deadline } from '../log/deadline.ts';
-import { untilKept } from '../log/kept.ts';
+import { untilKept } from '../log/durable-results.ts';
 import type { Position } from '../log/log-entry.ts';
 import { readComplete } from '../log/read.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';

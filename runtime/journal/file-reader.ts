@@ -10,7 +10,7 @@
  */
 import { crc32 } from 'node:zlib';
 import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { EntryReader, type EntrySlots } from '../../shared-memory/entry-reader.ts';
 import {

@@ -9,7 +9,7 @@
  * A later one is looked for wherever it might be, in the middle of entries too. Those may have copies of the
  * store's own batches in them, but never of one that is later than they are, nor at its place in the file.
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import {
   BATCH_HEADER_BYTES,
   BatchReader,

@@ -1,5 +1,5 @@
 /** Each batch is synced before the next. After a death or an error, the same positions are written again. */
-import type { BatchEnd } from '../../shared-memory/journal-pen.ts';
+import type { BatchEnd } from '../../shared-memory/journal-lock.ts';
 import { BATCH_HEADER_BYTES, type BatchHead, type BatchWriter, RUN_BYTES } from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';
 import { placeOf, type Segment, Segments } from './segments.ts';

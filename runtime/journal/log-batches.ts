@@ -1,6 +1,6 @@
 /** Puts what a log holds into batches: the next decided positions, in order, for a store's file. */
 import { footprintMax } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { Look } from '../log/look.ts';

@@ -1,6 +1,6 @@
 /** Marks a store that may have become a cluster's log: it is only opened together with the cluster. */
 import { randomUUID } from 'node:crypto';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
 import { type JournalFolder, writeWhole } from './journal-folder.ts';
 import { unusable } from './store-directory.ts';

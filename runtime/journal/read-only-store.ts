@@ -1,7 +1,7 @@
 /** Reads a store without locking it: checkAlone() notices a process that opens it meanwhile. */
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { lockedBy } from './directory-holder.ts';
 import { holderOf } from './directory-lock.ts';

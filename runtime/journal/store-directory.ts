@@ -1,7 +1,7 @@
 /** The directory of a store, taken by this process alone. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { DirectoryUse } from './directory-holder.ts';
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';

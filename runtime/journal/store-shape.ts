@@ -1,6 +1,6 @@
 /**
  * The first block of a store's file: what shapes all that follows, for programs and for people
- * (docs/format.md).
+ * (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
  *      | "tangolog"                                                    |
@@ -15,7 +15,7 @@
 import { crc32 } from 'node:zlib';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';

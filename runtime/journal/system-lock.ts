@@ -1,8 +1,8 @@
 /** Locks of the system on open files: gone with the process, exclusive between its threads, not inherited. */
 import { type FileHandle, open } from 'node:fs/promises';
-import { refuseDeno } from '../../actors/other-runtimes.ts';
 import { requirePackage } from '../../actors/start-thread.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { refuseDeno } from '../../common/other-runtimes.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 /** The native part of the package. Each call throws the system's error, with its code. */
 interface SystemLocks {

@@ -1,7 +1,8 @@
 /** Waiting for something that a signal may end. */
-import { withCaller } from '../../actors/tango-error.ts';
+
+import { abortedError } from '../../common/arguments.ts';
+import { withCaller } from '../../common/tango-error.ts';
 import { clearTimeout, setImmediate, setTimeout, turnMs } from '../../shared-memory/real-time.ts';
-import { abortedError } from './arguments.ts';
 
 /** Many callers may share a signal. It has one listener for all of them: Node warns of more than ten. */
 const listeners = new WeakMap<AbortSignal, ReturnType<typeof listen>>();

@@ -1,5 +1,5 @@
 /** Applies `logBytes` to the entries of `log.append`. Checkpoints and the log's own entries are exempt. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { describeSizes } from './log-space.ts';

@@ -1,7 +1,7 @@
 /**
- * Finishes a disturbed append: the reaction table in docs/messages.md. What an answer means depends on
- * where in the chain it was given; the writer's identity in the entry, never its bytes, tells its
- * own value from another's.
+ * Finishes a disturbed append: the reaction table in docs/internals/messages.md. What an answer means depends
+ * on where in the chain it was given; the writer's identity in the entry, never its bytes, tells its own
+ * value from another's.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -17,7 +17,7 @@ import {
   TOO_MANY_STREAMS,
   URGENT,
 } from '../../actors/sequencer.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { AppendOperation, Disturbance } from './append-operation.ts';
@@ -32,7 +32,7 @@ import {
   Patience,
 } from './deadline.ts';
 import { diskError, journalAwayError } from './disk-error.ts';
-import { hurryJournal } from './kept.ts';
+import { hurryJournal } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { LogEntry } from './log-entry.ts';
 import { lostError } from './look.ts';

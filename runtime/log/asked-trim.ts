@@ -3,10 +3,10 @@
  * read as trimmed is not there again after a crash.
  */
 
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { trimPosition, trimPrefix } from './chain.ts';
-import { keepTrim, untilKept, untilTrimsKept } from './kept.ts';
+import { keepTrim, untilKept, untilTrimsKept } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { Look } from './look.ts';

@@ -5,13 +5,13 @@
 import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp, WORD_BYTES } from '../../shared-memory/words.ts';
 import { afterRefusal, Deadline, lateError } from './deadline.ts';
-import { untilKept } from './kept.ts';
+import { untilKept } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
 import { Look, lostError } from './look.ts';

@@ -4,11 +4,11 @@
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import type { TangoError } from '../../actors/tango-error.ts';
+import type { TangoError } from '../../common/tango-error.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { endLostError } from './disk-error.ts';
-import { untilDurableOrRefused } from './kept.ts';
+import { untilDurableOrRefused } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { MailboxLink } from './mailbox-link.ts';
 

@@ -1,6 +1,6 @@
 /** How long an operation may go on, and the errors that end it. */
 import type { ActorId } from '../../actors/message.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import { hasThreads } from './membership.ts';
 import { ACTOR_EXITED, type Procedure, pause } from './procedure.ts';

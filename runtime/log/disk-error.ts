@@ -1,6 +1,6 @@
 /** What a log that is kept on disk refuses changes with. */
 import { DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 /** Nothing was changed. The caller can make room, so it must be told without waiting for the disk. */
 export function isRefusedByDisk(error: unknown): boolean {

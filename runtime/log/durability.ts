@@ -1,5 +1,5 @@
 /** Whether a caller waits for the disk: an option of a log, of an object and of a transaction. */
-import { checkKeys, invalid } from './arguments.ts';
+import { checkKeys, invalid } from '../../common/arguments.ts';
 
 export type Durability = 'commit' | 'later';
 

@@ -7,7 +7,7 @@
  * listeners for `beforeExit`, as in a test framework or a program that closes its log, take it for the end.
  */
 import { isMainThread } from 'node:worker_threads';
-import { stackOf } from '../../actors/tango-error.ts';
+import { stackOf } from '../../common/tango-error.ts';
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 
 const LOOK_MS = 1000;

@@ -1,6 +1,9 @@
-/** What is published on `node:diagnostics_channel`, each under `tangolog:` and its name (docs/metrics.md). */
+/**
+ * What is published on `node:diagnostics_channel`, each under `tangolog:` and its name
+ * (docs/operations/metrics.md).
+ */
 import { type Channel, channel } from 'node:diagnostics_channel';
-import type { TangoError } from '../../actors/tango-error.ts';
+import type { TangoError } from '../../common/tango-error.ts';
 import { queueMicrotask } from '../../shared-memory/real-time.ts';
 
 /** The message of each channel: `TangoEvents['conflict']` is that of `tangolog:conflict`. */

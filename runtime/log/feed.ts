@@ -2,10 +2,11 @@
  * What all feeds have in common: they deliver what is in the log, wait for more, and end when told to. With
  * an async generator alone, return() would wait behind a next() that waits for an entry.
  */
+
+import { abortedError } from '../../common/arguments.ts';
 import { unlessAborted, wakeAfter, whenAborted } from './abort.ts';
-import { abortedError } from './arguments.ts';
+import { checkKept, keptTail } from './durable-results.ts';
 import { beginWait } from './endless-waits.ts';
-import { checkKept, keptTail } from './kept.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
 import { isClosing } from './open-gate.ts';

@@ -2,7 +2,7 @@
  * Calls with `durability: 'later'` do not wait for the disk, and a thread could end before its last changes
  * are written. Once it has nothing else to do, it waits for them.
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 /** A log on disk, as its owner has it. */
 export interface LaggingLog {

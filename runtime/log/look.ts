@@ -7,7 +7,7 @@
  * The projection may be replaced during the look. So nothing that was found counts, least of all that a
  * position is lost, until the projection has proved to be the latest one still.
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';

@@ -3,7 +3,7 @@
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { directoryOf } from '../../actors/placement.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { type Duty, Idle } from '../../shared-memory/idle.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
 import {
@@ -20,7 +20,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { LinkKind } from './client-options.ts';
 import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
-import { KeptResults, type OwnStep } from './kept.ts';
+import { KeptResults, type OwnStep } from './durable-results.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';

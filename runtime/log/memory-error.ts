@@ -1,5 +1,5 @@
 /** The machine's refusal of memory: Node has a RangeError for it, and for much else. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 
 /** `error`, or ERR_OUT_OF_MEMORY with it as its cause and with `advice`. */
 export function memoryError(error: unknown, advice: string): unknown {

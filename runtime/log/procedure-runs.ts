@@ -1,7 +1,7 @@
 /** Operations under way: each runs as far as it can by itself, then waits until its client resumes it. */
 import type { Message } from '../../actors/message.ts';
-import { Line } from './line.ts';
 import { AFTER_PAUSE, type Answer, answerOf, type Effect, type Procedure } from './procedure.ts';
+import { Line } from './queue.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 

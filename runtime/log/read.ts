@@ -1,5 +1,5 @@
 /** Reading a position (protocol.md#read-at-tail): one-sided, at the tail of its chain. See look.ts. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';

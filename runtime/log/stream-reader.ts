@@ -6,7 +6,7 @@
 import { MessageType } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../actors/sequencer.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Backpointers, streamOfHeader } from '../../shared-memory/stream-header.ts';

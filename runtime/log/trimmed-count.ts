@@ -1,7 +1,7 @@
 /**
  * Counts trimmed positions. A copy of the log compares counts to find out whether a trim has overtaken it.
  */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { Look } from './look.ts';

@@ -1,5 +1,5 @@
 /** Compares this thread's views with each checkpoint. If digests differ, apply() is not deterministic. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { CheckpointIndex } from './base/checkpoint-index.ts';
 import type { ObjectPlayer } from './base/object-binding.ts';
 import { EncodedState, type FrozenBytes, NO_DIGEST } from './base/object-state.ts';

@@ -3,11 +3,11 @@ import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes, nominalBytes } from '../../actors/log-memory.ts';
 import { ACTOR_THREADS_MAX, actorThreadsFor } from '../../actors/placement.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { BACKPOINTERS_MAX, BACKPOINTERS_MIN } from '../../shared-memory/sequencer-layout.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
-import { checkInteger, checkKeys, checkSignal, invalid } from '../log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { checkDurability, type Durability } from '../log/durability.ts';
 
@@ -83,11 +83,11 @@ export interface OpenOptions {
    */
   readonly durability?: Durability | undefined;
   /**
-   * Shares the log with other processes, on this machine or others, by an etcd cluster (docs/cluster.md):
-   * what is acknowledged has been kept by most of its members. With `directory` a store that is there moves
-   * to the cluster, once. `logBytes` and `entryBytesMax` are the same in all processes; by default those of
-   * the first one. `sessionTimeoutMs` is at least 1000: a process that has been dead or cut off for as long
-   * loses its locks.
+   * Shares the log with other processes, on this machine or others, by an etcd cluster
+   * (docs/operations/etcd.md): what is acknowledged has been kept by most of its members. With `directory` a
+   * store that is there moves to the cluster, once. `logBytes` and `entryBytesMax` are the same in all
+   * processes; by default those of the first one. `sessionTimeoutMs` is at least 1000: a process that has
+   * been dead or cut off for as long loses its locks.
    */
   readonly etcd?: EtcdOptions | undefined;
   /**

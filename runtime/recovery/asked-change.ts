@@ -3,8 +3,8 @@
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
-import { TangoError } from '../../actors/tango-error.ts';
-import { checkInteger, checkKeys, invalid } from '../log/arguments.ts';
+import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';

@@ -1,7 +1,7 @@
 /** Decides what was below the tail one round ago, and finishes trims. If it dies, the marks only lag. */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { dropFromUnits, fillPosition } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { Position } from '../log/log-entry.ts';

@@ -15,7 +15,7 @@ import { parentPort } from 'node:worker_threads';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';

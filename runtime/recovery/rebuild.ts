@@ -11,7 +11,7 @@ import { unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { type Rebuild, rebuildOf } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition, stageCopy } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';

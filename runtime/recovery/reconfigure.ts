@@ -23,7 +23,7 @@ import {
 } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/projection.ts';
 import { REPLACED } from '../../actors/sequencer.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { Deadline, lateError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';

@@ -13,7 +13,7 @@
 import { slowTailOf } from '../../actors/log-memory.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { type CheckpointPart, decodeCheckpoint } from '../../actors/stream-checkpoint.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';

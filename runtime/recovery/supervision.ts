@@ -1,7 +1,7 @@
 /** Only the owner can start and end actor threads: it replaces dead ones, and ends those that stall. */
 import type { LogMemory } from '../../actors/log-memory.ts';
-import { CAN_END_THREADS } from '../../actors/other-runtimes.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
+import { CAN_END_THREADS } from '../../common/other-runtimes.ts';
 import {
   clearInterval,
   setInterval,

@@ -7,7 +7,7 @@ import { Figure } from '../../shared-memory/journal-figures.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { Recovered } from '../journal/kept-store.ts';
+import type { Recovered } from '../journal/disk-store.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { dataBytesMax } from '../objects/checkpoints/data-limit.ts';
 import type { StateSizes } from './state-sizes.ts';
@@ -28,7 +28,10 @@ export interface TangoStats {
   readonly thread: Readonly<Record<ThreadCounter, number>>;
   /** Summed over all threads that ever were. */
   readonly all: Readonly<Record<ThreadCounter, number>>;
-  /** Bytes of all states, and where ERR_LOG_FULL begins. Reading it starts measuring: docs/metrics.md. */
+  /**
+   * Bytes of all states, and where ERR_LOG_FULL begins. Reading it starts measuring:
+   * docs/operations/metrics.md.
+   */
   readonly memory: { readonly used: number; readonly limit: number };
   /** The same as `memory`. */
   readonly states: StatesStats;

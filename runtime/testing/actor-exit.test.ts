@@ -1,7 +1,7 @@
 /** What a client sees when actor threads are killed under it: a pause, and nothing lost. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { LinkKind } from '../log/client-options.ts';

@@ -1,7 +1,7 @@
 /** For tests: a worker thread that attaches to a log and does what the test asks for. */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { TangoHandle } from '../tango-handle.ts';
 import type { CommandName, Commands, Reply, Request } from './attach-worker.ts';

@@ -7,7 +7,7 @@ import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { IS_LONG, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { DataEntry, Position } from '../log/log-entry.ts';

@@ -260,12 +260,12 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     what: 'streams are checkpointed before the sequencer is built',
     file: 'runtime/recovery/stream-checkpointer',
     edits: [['built === 0', 'false']],
-    seenBy: ['tango-objects/testing/stream-checkpoints', 'none is written'],
+    seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'none is written'],
   },
   {
     what: 'an empty checkpoint of the streams is believed',
     file: 'runtime/recovery/sequencer-build',
     edits: [['&& mayBeOfStore', '&& false']],
-    seenBy: ['tango-objects/testing/stream-checkpoints', 'hides nothing'],
+    seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'hides nothing'],
   },
 ];

@@ -1,10 +1,12 @@
-/** How the objects of a class are written as lines, and made from them again (docs/store-tools.md). */
-import { nearestWord } from '../../runtime/log/arguments.ts';
+/**
+ * How the objects of a class are written as lines, and made from them again (docs/operations/store-tools.md).
+ */
+import { nearestWord } from '../../common/arguments.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
-import { elementsOf } from '../watching/object-info.ts';
+import { elementsOf } from '../monitoring/object-info.ts';
 
 /** What a line says beside `object` and `class`, as values. */
 export type Fields = Readonly<Record<string, unknown>>;

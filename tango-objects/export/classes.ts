@@ -1,9 +1,9 @@
 /** Every class that comes with tangolog and keeps something, by the name that the log has for it. */
-import { nearestWord, show } from '../../runtime/log/arguments.ts';
+import { nearestWord, show } from '../../common/arguments.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
+import { TangoLedgers } from '../ledgers/tango-ledgers.ts';
 import { TangoNamespace } from '../namespace/tango-namespace.ts';
-import { TangoLedgers } from '../tango-ledgers.ts';
 import { type ClassLines, type Fields, LineError } from './class-lines.ts';
 import { elementClasses } from './element-lines.ts';
 import { jobLines } from './job-lines.ts';

@@ -1,15 +1,15 @@
 /** Lines of the classes whose elements are changed one by one: maps, sets, lists, queues, single values. */
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
-import type { ReplicatedMap } from '../replicated-map.ts';
-import { mapped } from '../state-slices.ts';
-import { TangoCounter } from '../tango-counter.ts';
-import { TangoList } from '../tango-list.ts';
-import { TangoLogMap } from '../tango-log-map.ts';
-import { TangoMap } from '../tango-map.ts';
-import { TangoQueue } from '../tango-queue.ts';
-import { TangoRegister } from '../tango-register.ts';
-import { TangoSet } from '../tango-set.ts';
-import { TangoSortedMap } from '../tango-sorted-map.ts';
+import { mapped } from '../base/state-slices.ts';
+import { TangoCounter } from '../counter/tango-counter.ts';
+import { TangoList } from '../list/tango-list.ts';
+import type { ReplicatedMap } from '../map/replicated-map.ts';
+import { TangoLogMap } from '../map/tango-log-map.ts';
+import { TangoMap } from '../map/tango-map.ts';
+import { TangoSortedMap } from '../map/tango-sorted-map.ts';
+import { TangoQueue } from '../queue/tango-queue.ts';
+import { TangoRegister } from '../register/tango-register.ts';
+import { TangoSet } from '../set/tango-set.ts';
 import {
   type ClassLines,
   checkFields,

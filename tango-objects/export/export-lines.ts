@@ -1,5 +1,5 @@
-/** All lines of an export, for `tangolog export` and `tango.export()` (docs/store-tools.md). */
-import { TangoError } from '../../actors/tango-error.ts';
+/** All lines of an export, for `tangolog export` and `tango.export()` (docs/operations/store-tools.md). */
+import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';

@@ -3,7 +3,7 @@
  * join, filter and sort exports, so a file may have several of either, or none.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 

@@ -1,5 +1,5 @@
 /** Lines of an export: objects of JSON, whose properties are values as json-notation.ts writes them. */
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { type Fields, LineError } from './class-lines.ts';
 import { checkLossless } from './json-losses.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';

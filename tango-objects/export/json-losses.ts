@@ -1,5 +1,5 @@
 /** Finds what `JSON.parse` drops without an error: repeated property names, and digits of numbers. */
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { DEPTH_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { LineError } from './class-lines.ts';
 

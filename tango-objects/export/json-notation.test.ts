@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
-import { anyValue, checkRandom } from '../testing/any-store.ts';
+import { anyValue, checkRandom } from '../testing/support/any-store.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';
 
 const notation = suite('json-notation');

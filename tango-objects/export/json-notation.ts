@@ -1,8 +1,9 @@
 /**
- * Values of objects as JSON (docs/store-tools.md). Plain data is written as it is. What JSON has no word for
- * is an object with one property that begins with $, and properties that begin with $ get another one.
+ * Values of objects as JSON (docs/operations/store-tools.md). Plain data is written as it is. What JSON has
+ * no word for is an object with one property that begins with $, and properties that begin with $ get another
+ * one.
  */
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
 import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
 import { BYTE_CLASSES } from '../../runtime/objects/values/value-format.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';

@@ -3,7 +3,7 @@
  *
  *     {"created":9,"ledgers":[0,3]}   {"ledger":3,"entry":{"$Uint8Array":"…"}}   {"ledger":3,"sealed":true}
  */
-import { TangoLedgers } from '../tango-ledgers.ts';
+import { TangoLedgers } from '../ledgers/tango-ledgers.ts';
 import {
   checkFields,
   countOf,

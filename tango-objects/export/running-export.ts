@@ -3,14 +3,14 @@
  * log, so a reader that is slow, or never comes back, keeps no writer waiting.
  */
 import { NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
+import { invalid } from '../../common/arguments.ts';
 import { nextTurn } from '../../runtime/log/abort.ts';
-import { invalid } from '../../runtime/log/arguments.ts';
-import { untilDurableOrRefused } from '../../runtime/log/kept.ts';
+import { untilDurableOrRefused } from '../../runtime/log/durable-results.ts';
 import { isTurnOver } from '../../runtime/log/turns.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
-import { isLocks } from '../watching/object-info.ts';
+import { isLocks } from '../monitoring/object-info.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject, isKnownClass } from './classes.ts';
 import { exportLines } from './export-lines.ts';

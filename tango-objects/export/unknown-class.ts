@@ -3,8 +3,8 @@
  * base64. The changes in it are played when the application opens the object.
  */
 
-import { TangoError } from '../../actors/tango-error.ts';
-import { show } from '../../runtime/log/arguments.ts';
+import { show } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { RecordedHistory, restoreState } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';

@@ -3,7 +3,7 @@
  * faults that the operations of format 2 correct. This file shares no rule with job-rules.ts, and must not
  * change its behaviour.
  */
-import { keep } from '../kept-value.ts';
+import { keep } from '../base/stored-value.ts';
 import type { JobEntry, Next } from './job-entry.ts';
 import { ADD, END_WORKER, type FAIL, FINISH, GIVE_BACK, type Operation } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';

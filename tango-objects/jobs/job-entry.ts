@@ -1,9 +1,9 @@
 /** Jobs as a JobTable keeps them. Entries are replaced, never changed: trials and checkpoints share them. */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
-import type { Kept } from '../kept-value.ts';
-import { compareKeys } from '../key-order.ts';
-import { SortedEntries } from '../sorted-entries.ts';
-import { allOf } from '../versioned-entries.ts';
+import type { Kept } from '../base/stored-value.ts';
+import { compareKeys } from '../collections/key-order.ts';
+import { SortedEntries } from '../collections/sorted-entries.ts';
+import { allOf } from '../map/versioned-entries.ts';
 import type { JobTerms } from './job-operation.ts';
 
 /** What `add` provides. As `JobEntry.next`: a successor, which waits until the job before it has ended. */

@@ -4,7 +4,7 @@ import {
   elementSize,
   overwriteGrowth,
 } from '../../runtime/objects/base/state-growth.ts';
-import { contentOf } from '../kept-value.ts';
+import { contentOf } from '../base/stored-value.ts';
 import { type JobEntry, newJob } from './job-entry.ts';
 import {
   ADD,

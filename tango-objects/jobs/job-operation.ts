@@ -2,7 +2,7 @@
  * The operations of a TangoJobs, as the log stores them. `now` is the caller's clock. The meaning of a code
  * never changes: new behaviour gets a new code, and the old code is still replayed (format-1-rules.ts).
  */
-import { type UnknownFormatError, unknownFormat } from '../../actors/unknown-format.ts';
+import { type UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 

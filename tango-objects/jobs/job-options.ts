@@ -1,5 +1,5 @@
 /** What `add`, `work` and `drain` accept. */
-import { checkInteger, checkKeys, invalid } from '../../runtime/log/arguments.ts';
+import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 
 export interface JobOptions {
   /** One job waits per key; by default the job gets a key of its own. */

@@ -7,7 +7,7 @@
  *               └───── backoff ───────┴──▶ failed, once its retries are used up
  */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
-import { keep } from '../kept-value.ts';
+import { keep } from '../base/stored-value.ts';
 import { applyFormat1 } from './format-1-rules.ts';
 import { type JobEntry, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';

@@ -1,5 +1,5 @@
 /** When a job is due: after `add`, after a failed attempt, and after a run of a repeating job. All pure. */
-import { keep } from '../kept-value.ts';
+import { keep } from '../base/stored-value.ts';
 import type { JobEntry, Next } from './job-entry.ts';
 import type { JobTerms, Submit } from './job-operation.ts';
 

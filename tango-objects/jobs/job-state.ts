@@ -11,7 +11,7 @@
  *
  * Only an isolated job has `sharedCrashes` and `hasJoined`. `isImmediate` is stored as a `delayMs` of 0.
  */
-import { contentOf, keep } from '../kept-value.ts';
+import { contentOf, keep } from '../base/stored-value.ts';
 import { type JobEntry, type Next, newJob } from './job-entry.ts';
 import { checkFlags, unknownData } from './job-operation.ts';
 

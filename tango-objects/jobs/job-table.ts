@@ -5,8 +5,8 @@
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
-import { SortedEntries } from '../sorted-entries.ts';
-import { allOf } from '../versioned-entries.ts';
+import { SortedEntries } from '../collections/sorted-entries.ts';
+import { allOf } from '../map/versioned-entries.ts';
 import { JobEntries, type JobEntry, type Next, newJob } from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
 import { JobQueue } from './job-queue.ts';

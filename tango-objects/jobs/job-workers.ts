@@ -2,10 +2,11 @@
  * The loops of work() in this thread, one for each unit of concurrency. Each loop runs one job after the
  * other. Idle loops form a queue, and only the first of them waits for the next job.
  */
+
+import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
-import { abortedError } from '../../runtime/log/arguments.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
-import { WaitingLine } from '../waiting-line.ts';
+import { WaitingLine } from '../base/wait-queue.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';

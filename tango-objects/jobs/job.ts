@@ -1,6 +1,6 @@
 /** A job, as the function of `work` receives it. */
-import { TangoError } from '../../actors/tango-error.ts';
-import { ownCopyOf } from '../kept-value.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { ownCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
 
 /** Connects a job with its attempt. The finish calls return false if the thread no longer has the job. */

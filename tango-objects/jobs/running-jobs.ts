@@ -1,5 +1,5 @@
 /** Takes, runs and aborts this thread's attempts for one jobs object, and records their results. */
-import { TangoError } from '../../actors/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import type { Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import {
   clearInterval,
@@ -7,7 +7,7 @@ import {
   setInterval,
   type Timer,
 } from '../../shared-memory/real-time.ts';
-import { contentOf } from '../kept-value.ts';
+import { contentOf } from '../base/stored-value.ts';
 import { Job, lostError } from './job.ts';
 import type { JobEntry } from './job-entry.ts';
 import { errorText, isCausedBy, publishFailure, retriesLeftOf } from './job-failure.ts';

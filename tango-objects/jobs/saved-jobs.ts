@@ -1,5 +1,5 @@
 /** Jobs as they are exported and imported: independent of the threads and job numbers of one log. */
-import { keep, shown } from '../kept-value.ts';
+import { keep, shown } from '../base/stored-value.ts';
 import { NEW_ISOLATION } from './job-entry.ts';
 import type { JobTerms } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';

@@ -1,14 +1,14 @@
 /** Work that threads do later: added with the data it is about, done once, tried again if it fails. */
 
-import { TangoError } from '../../actors/tango-error.ts';
-import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import {
   checkFunction,
   checkInteger,
   checkKeys,
   checkSignal,
   invalid,
-} from '../../runtime/log/arguments.ts';
+} from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -25,7 +25,7 @@ import {
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
-import { shown } from '../kept-value.ts';
+import { shown } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
 import { publishFailure } from './job-failure.ts';
 import { jobsGrowth } from './job-growth.ts';

@@ -1,5 +1,5 @@
 /** Checks what an application asks for, and makes operations of it. All errors: ERR_INVALID_ARGUMENT. */
-import { checkInteger, checkKeys, invalid } from '../../runtime/log/arguments.ts';
+import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import {
   ANY_VERSION,

@@ -1,6 +1,6 @@
 /** What changes to nodes look like in the log, and what they do: ZooKeeper's rules. */
 
-import { TangoError, type TangoErrorCode } from '../../actors/tango-error.ts';
+import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { numbered, parentOf } from './node-path.ts';

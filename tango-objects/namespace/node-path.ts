@@ -1,5 +1,5 @@
 /** Paths of nodes, by ZooKeeper's rules. */
-import { invalid } from '../../runtime/log/arguments.ts';
+import { invalid } from '../../common/arguments.ts';
 
 export const ROOT = '/';
 /** How many digits, at least, the number after a sequential node's name has. */

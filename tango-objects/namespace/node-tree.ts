@@ -2,9 +2,9 @@
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
-import { GrowingMap } from '../growing-map.ts';
-import { KeyedMap } from '../keyed-map.ts';
-import { allOf } from '../versioned-entries.ts';
+import { GrowingMap } from '../collections/growing-map.ts';
+import { KeyedMap } from '../collections/keyed-map.ts';
+import { allOf } from '../map/versioned-entries.ts';
 import { nameOf, parentOf, ROOT } from './node-path.ts';
 
 /** The ephemeralOwner of a node that belongs to no session. */

@@ -1,11 +1,12 @@
 /** The watches of one thread. apply() notifies them in log order, BEFORE any read shows the change. */
+
+import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
-import { abortedError } from '../../runtime/log/arguments.ts';
-import { Line } from '../../runtime/log/line.ts';
 import { isClosing } from '../../runtime/log/open-gate.ts';
+import { Line } from '../../runtime/log/queue.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
-import { PlayedWaits, type PlayUntil } from '../played-waits.ts';
+import { PlayedWaits, type PlayUntil } from '../base/played-waits.ts';
 import type { NodeEvent, NodeEventType } from './node-operations.ts';
 import { parentOf, ROOT } from './node-path.ts';
 import type { NodeTree } from './node-tree.ts';

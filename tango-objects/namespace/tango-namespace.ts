@@ -1,8 +1,8 @@
 /** A tree of nodes with ZooKeeper's interface: TangoZK (Tango, section 6.3). */
 
-import { TangoError } from '../../actors/tango-error.ts';
-import { checkStoredArray, checkStoredFields } from '../../actors/unknown-format.ts';
-import { checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
+import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -13,10 +13,10 @@ import type { Undo } from '../../runtime/objects/base/trials.ts';
 import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_TERM, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import { EndedSessions } from '../ended-sessions.ts';
-import { guarded } from '../kept-value.ts';
-import type { PlayUntil } from '../played-waits.ts';
-import { frozenState, restoringState } from '../state-slices.ts';
+import { EndedSessions } from '../base/ended-sessions.ts';
+import type { PlayUntil } from '../base/played-waits.ts';
+import { frozenState, restoringState } from '../base/state-slices.ts';
+import { guarded } from '../base/stored-value.ts';
 import {
   type CreateOptions,
   checkBoolean,
@@ -66,9 +66,9 @@ export interface NodeState<T = unknown> {
 
 /**
  * Nodes by path. `/` always exists. Each node has data (any value that can be encoded), a version, and
- * children. docs/namespace.md says what is the same as in ZooKeeper, and what conflicts in transactions.
- * Reads and changes are O(1), children O(k log k), a checkpoint O(n log n); a transaction costs as much as
- * it changes.
+ * children. docs/guides/namespace.md says what is the same as in ZooKeeper, and what conflicts in
+ * transactions. Reads and changes are O(1), children O(k log k), a checkpoint O(n log n); a transaction costs
+ * as much as it changes.
  *
  * Errors, with the path as `key`: ERR_INVALID_ARGUMENT for an invalid path, ERR_NO_NODE, and those listed
  * with each call. The promise of a change rejects with them. In the body of a transaction they are thrown,

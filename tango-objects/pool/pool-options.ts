@@ -9,7 +9,7 @@ import {
   Worker,
   type WorkerOptions,
 } from 'node:worker_threads';
-import { checkInteger, checkKeys, invalid } from '../../runtime/log/arguments.ts';
+import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 
 export const POOL_THREADS_MAX = 1024;
 const IDLE_MS_DEFAULT = 10_000;

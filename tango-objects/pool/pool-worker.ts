@@ -1,7 +1,7 @@
 /** What a thread of a pool does: attaches to the log, loads the module of tasks, runs them. */
 import { parentPort, threadId, workerData } from 'node:worker_threads';
-import { TangoError } from '../../actors/tango-error.ts';
-import { nearestWord, show } from '../../runtime/log/arguments.ts';
+import { nearestWord, show } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { attachAs } from '../../runtime/open.ts';
 import { joinPools, type PoolMembers } from '../../shared-memory/pool-members.ts';
 import { performance, setImmediate, setTimeout } from '../../shared-memory/real-time.ts';

@@ -1,12 +1,12 @@
 /** A pool of threads that are attached to a log and run the tasks of a module. */
 import { Conditions } from '../../actors/conditions.ts';
-import { TangoError, withCaller } from '../../actors/tango-error.ts';
-import { checkInteger, checkKeys, checkSignal, invalid } from '../../runtime/log/arguments.ts';
+import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
+import { TangoError, withCaller } from '../../common/tango-error.ts';
 import { takeTurns } from '../../runtime/log/turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';
-import { WaitingLine } from '../waiting-line.ts';
+import { WaitingLine } from '../base/wait-queue.ts';
 import {
   type CheckedPool,
   CLOSE_MS_MAX,

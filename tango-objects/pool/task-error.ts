@@ -2,8 +2,9 @@
  * Errors that cross threads. Of an error, structured clone keeps the message, the stack and one of six
  * names; custom classes, codes and all other properties are lost. So errors travel as plain data.
  */
-import { type PlainTangoError, stackOf, TangoError } from '../../actors/tango-error.ts';
-import { show } from '../../runtime/log/arguments.ts';
+
+import { show } from '../../common/arguments.ts';
+import { type PlainTangoError, stackOf, TangoError } from '../../common/tango-error.ts';
 
 export type PlainError =
   | { readonly kind: 'tango'; readonly plain: PlainTangoError; readonly cause?: PlainError }

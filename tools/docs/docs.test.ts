@@ -17,8 +17,8 @@ docs('install the repository that package.json names', () => {
   for (const { text, right } of installPages()) assert.fixture(text, right);
 });
 
-const names = readdirSync(join(ROOT, 'docs'))
-  .filter((name) => name.endsWith('.md') && (ALL_PAGES || !name.startsWith('adapters')))
+const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.md') && (ALL_PAGES || !name.includes('adapters')))
   .map((name) => `docs/${name}`);
 testPages(
   docs,

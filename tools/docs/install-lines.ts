@@ -17,7 +17,7 @@ interface Page {
 export function installPages(): Page[] {
   const root = findRoot(dirname(fileURLToPath(import.meta.url)));
   const { repository } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  return ['README.md', 'docs/install.md'].map((name) => {
+  return ['README.md', 'docs/start/install.md'].map((name) => {
     const path = join(root, name);
     const text = readFileSync(path, 'utf8');
     if (text.search(INSTALLS) < 0) throw new Error(`a line that installs is missing: ${path}`);

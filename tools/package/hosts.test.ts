@@ -1,4 +1,7 @@
-/** Other runtimes and frameworks, each played by Node with what makes it different (docs/frameworks.md). */
+/**
+ * Other runtimes and frameworks, each played by Node with what makes it different
+ * (docs/guides/frameworks.md).
+ */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

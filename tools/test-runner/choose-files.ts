@@ -7,7 +7,7 @@ const SLOW = [
   /\/tools\/package\/[\w-]+\.test\./,
   /\/bench\/(?:experiments|papers|papers\/model|stores)\/[\w-]+\.test\./,
   /\/bench\/workloads\/(?:failover|log-workloads|objects|startup|views)\.test\./,
-  /\/(?:testing\/window|cluster\/limits|store-tools\/limits)\.test\./,
+  /\/(?:disk\/window|cluster\/limits|store-tools\/limits)\.test\./,
   /\/(?:history-bytes|full-disk|released-store|store-commands|cluster\/formats)\.test\./,
   /\/(?:sweep|open-report|round-trip|leaks)\.test\./,
   /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,

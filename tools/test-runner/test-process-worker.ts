@@ -12,7 +12,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
-import { collectGarbage } from '../../tango-objects/testing/heap-bytes.ts';
+import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
 import { beginFile, describe, observed } from './observed-uvu.ts';
 import { ASKS_WHAT_IS_OPEN, emitEvent, NEXT_FILE } from './test-events.ts';
 

@@ -410,7 +410,7 @@ checks('finds a folder without a README', () => {
 
 checks('finds a citation of a rule that is not there', () => {
   const files = {
-    'docs/protocol.md': '# Rules\n\n## token\n\n## read-at-tail\n',
+    'docs/internals/protocol.md': '# Rules\n\n## token\n\n## read-at-tail\n',
     'actors/a.ts': '// See protocol.md#token, #read-at-tail.',
     'actors/b.ts': '\n// See protocol.md#token, #read.',
   };

@@ -12,6 +12,7 @@ import {
 
 /** A folder imports from itself and from those before it. */
 export const FOLDERS = [
+  'common',
   'shared-memory',
   'actors',
   'runtime',
@@ -77,6 +78,7 @@ export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
 /** Whose files run in a user's process, but for tests and their apparatus. */
 const PRODUCT: ReadonlySet<string> = new Set([
   INDEX,
+  'common',
   'shared-memory',
   'actors',
   'runtime',

@@ -12,6 +12,8 @@ import {
   type SourceTree,
 } from './source-tree.ts';
 
+const LIBRARY_FOLDERS = ['common', 'shared-memory', 'actors', 'runtime', 'tango-objects'];
+
 export const FILE_LINES_MAX = 450;
 export const TEST_FILE_LINES_MAX = 700;
 export const LINE_COLUMNS_MAX = 110;
@@ -44,7 +46,7 @@ export function* checkAmbientEffects(
 ): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     const folder = path.split('/', 1)[0];
-    if (!['shared-memory', 'actors', 'runtime', 'tango-objects'].includes(folder)) continue;
+    if (!LIBRARY_FOLDERS.includes(folder)) continue;
     if (isTest(path) || isWorker(path) || allowed.has(path)) continue;
     const text = tree.get(path) ?? '';
     const isLow = folder === 'shared-memory';
@@ -78,7 +80,7 @@ const NEVER_REAL = /\bprocess\.(?:nextTick|hrtime)\b|\bAbortSignal\.timeout\b/g;
 export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     const folder = path.split('/', 1)[0];
-    if (!['shared-memory', 'actors', 'runtime', 'tango-objects'].includes(folder)) continue;
+    if (!LIBRARY_FOLDERS.includes(folder)) continue;
     if (isTest(path) || path.includes('/testing/') || path === REAL_TIME) continue;
     const text = tree.get(path) ?? '';
     const [, imported = ''] = /import \{([^}]*)\} from '[^']*real-time\.ts'/.exec(text) ?? [];
@@ -192,7 +194,7 @@ export function* checkThreadEntries(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-const RULES = 'docs/protocol.md';
+const RULES = 'docs/internals/protocol.md';
 
 /** A comment that cites a rule of the protocol, as `protocol.md#token, #trim`, names one that is there. */
 export function* checkCitedRules(tree: SourceTree): Iterable<Finding> {

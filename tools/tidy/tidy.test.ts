@@ -68,10 +68,10 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/testing/in-thread-log.ts',
   // Keeps a journal in files.
   'runtime/journal/disk-folder.ts',
-  'runtime/journal/kept-store.ts',
+  'runtime/journal/disk-store.ts',
   'runtime/journal/store-directory.ts',
-  'tango-objects/testing/opened-logs.ts',
-  'tango-objects/testing/refused-opens.ts',
+  'tango-objects/testing/support/opened-logs.ts',
+  'tango-objects/testing/disk/refused-opens.ts',
   'tango-objects/testing/contract/places.ts',
   // Waits for replies until a deadline.
   'runtime/log/mailbox-link.ts',

@@ -1,7 +1,7 @@
 /** The main job writes into the store that it finds: it has to be its own. */
 import { hasStore } from '../../../runtime/journal/store-directory.ts';
-import { TangoMap } from '../../../tango-objects/tango-map.ts';
-import { isLocks } from '../../../tango-objects/watching/object-info.ts';
+import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
+import { isLocks } from '../../../tango-objects/monitoring/object-info.ts';
 import { withStored } from '../../store-tools/stored-log.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECTS } from './bank.ts';

@@ -1,6 +1,6 @@
 /**
  * Everything that stores and clusters may hold, by the format that introduced it. formats-codes.test.ts
- * compares this with the code. The list of a released format never changes: see docs/format.md.
+ * compares this with the code. The list of a released format never changes: see docs/reference/format.md.
  *
  * An operation reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields. `any`
  * means that the type does not limit it. A later row with the same text before the colon replaces an

@@ -1,5 +1,5 @@
 /** Reads what is in the log now: which processes live, where it begins, and its batches in order. */
-import { checkStoredFields } from '../../../actors/unknown-format.ts';
+import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';

@@ -5,7 +5,7 @@
  *
  *   copy ──▶ batches, in order ──▶ meta, base, origin        (runtime/cluster/README.md)
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from './cluster-log.ts';
 import type { EtcdClient, Patience, Transaction } from './etcd-client.ts';

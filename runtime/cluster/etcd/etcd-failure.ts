@@ -1,5 +1,5 @@
 /** What may go wrong with a call, and what it says about the change that was asked for. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 
 export const Status = {
   OK: 0,

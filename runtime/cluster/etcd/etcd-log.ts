@@ -1,5 +1,5 @@
 /** A log that several processes share through an etcd cluster. runtime/cluster/README.md has the protocol. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { Appender } from './appender.ts';
 import type { Mark } from './catch-up.ts';

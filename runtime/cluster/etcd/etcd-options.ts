@@ -2,9 +2,9 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import { refuseDeno } from '../../../actors/other-runtimes.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
-import { checkInteger, checkKeys, invalid } from '../../log/arguments.ts';
+import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
+import { refuseDeno } from '../../../common/other-runtimes.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 
 export interface EtcdOptions {
   /** Members of the cluster, 1 … 64, as `host:port` or as URLs; `https://` means TLS. */

@@ -8,7 +8,7 @@
  * sees whether it has them all.
  */
 import { Conditions } from '../../../actors/conditions.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs, unheldDelay } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import {

@@ -1,12 +1,12 @@
 /**
- * Upgrades a log in etcd from format 1, in one transaction (docs/cluster.md#upgrading).
+ * Upgrades a log in etcd from format 1, in one transaction (docs/operations/etcd.md#upgrading).
  *
  * Processes of format 1 read `meta` only when they join, so a new number there does not stop those that run.
  * The upgrade is therefore refused while any of them lives. One that has lost its lease, or is in the middle
  * of joining, is stopped by the renaming of the base: it finds the log deleted, and ends before it reads a
  * later batch.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Found } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { Target } from './etcd-messages.ts';

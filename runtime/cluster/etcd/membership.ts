@@ -1,7 +1,7 @@
 /** This process among those that live: renews its lease, and begins a new life when it was taken for dead. */
 import { randomInt } from 'node:crypto';
 import { Conditions } from '../../../actors/conditions.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure, lapsedFailure, Status } from './etcd-failure.ts';

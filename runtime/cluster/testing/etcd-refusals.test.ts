@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { extname, join as joinPath } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TangoError } from '../../../actors/tango-error.ts';
+import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';

@@ -1,7 +1,7 @@
 /** Etcd is put back to an earlier state. Processes that have seen more of the log may not go on with it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TangoError } from '../../../actors/tango-error.ts';
+import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { copyLog } from '../etcd/etcd-log.ts';

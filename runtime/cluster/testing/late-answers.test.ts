@@ -1,7 +1,7 @@
 /** Etcd does what it is asked, but the caller hears of it late, or never. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';

@@ -7,7 +7,7 @@
  *     const [a, b] = [await cluster.open(), await cluster.open()];
  *     a.cutOff();
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs, setTimeout } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../etcd/cluster-log.ts';

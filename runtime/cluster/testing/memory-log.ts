@@ -1,5 +1,5 @@
 /** One process of a MemoryCluster, and what may happen to it. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterListener, ClusterLog, ClusterShape, OwnBatch } from '../etcd/cluster-log.ts';
 import type { Batch, ClusterEvent, MemoryClusterState } from './memory-events.ts';

@@ -3,16 +3,16 @@ import type { SeenMutation } from '../../testing/simulation/mutant-copy.ts';
 const SIMULATION = 'runtime/journal/testing/simulation/kept-simulation';
 const IMAGES = 'runtime/journal/testing/crash-images';
 const FAULTS = 'runtime/journal/testing/store-faults';
-const RESULTS = 'tango-objects/testing/kept-results';
-const CLOSING = 'tango-objects/testing/closing';
-const BACKUPS = 'tango-objects/testing/trimmed-backups';
+const RESULTS = 'tango-objects/testing/disk/durable-results';
+const CLOSING = 'tango-objects/testing/disk/closing';
+const BACKUPS = 'tango-objects/testing/history/trimmed-backups';
 const BACKUP = 'runtime/journal/backup';
 const WRITER = 'runtime/journal/journal-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|what was told is there|given twice|does not come back|a sound disk/;
-const STORE = 'runtime/journal/kept-store';
+const STORE = 'runtime/journal/disk-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
@@ -87,13 +87,13 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     what: 'entries are appended to a store that still has an earlier format',
     file: STORE,
     edits: [['upgradeFormat(file);', '']],
-    seenBy: ['tango-objects/testing/refused-open', /earlier versions refuse it/],
+    seenBy: ['tango-objects/testing/disk/refused-open', /earlier versions refuse it/],
   },
   {
     what: 'a store is written before the open is certain',
     file: STORE,
     edits: [['const tail = memory', 'upgradeFormat(store.file); const tail = memory']],
-    seenBy: ['tango-objects/testing/refused-open', /aborted while threads start/],
+    seenBy: ['tango-objects/testing/disk/refused-open', /aborted while threads start/],
   },
   {
     what: 'the upgrade of a format is not synced',
@@ -103,7 +103,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'results are told before the disk has them',
-    file: 'runtime/log/kept',
+    file: 'runtime/log/durable-results',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],
     seenBy: [SIMULATION, /what was told is there/],
   },

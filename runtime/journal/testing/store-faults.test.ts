@@ -2,8 +2,8 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
 import { JournalReader } from '../journal-reader.ts';

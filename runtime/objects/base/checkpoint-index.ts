@@ -8,8 +8,8 @@
  *                  │ of transactions  │ is appended meanwhile             │ and plays from `covered` on
  */
 
-import { TangoError } from '../../../actors/tango-error.ts';
-import { checkStoredFields } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';

@@ -1,5 +1,5 @@
 /** Objects that are played and read but never changed: in history, and for a checkpoint. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { type NewObject, newObject, type ObjectType } from './object-type.ts';

@@ -1,5 +1,5 @@
 /** What an object and its host know about each other. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Durability } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';

@@ -13,8 +13,8 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { TangoError } from '../../../actors/tango-error.ts';
-import { unknownFormat } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { unknownFormat } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import { NO_BYTES, type Update } from '../records/record.ts';

@@ -1,6 +1,6 @@
 /** Classes of objects, and the names that objects have. */
 import { isDeepStrictEqual } from 'node:util';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
 import { ReplicatedObject } from './replicated-object.ts';

@@ -1,5 +1,5 @@
-/** The operations that a built-in type knows: arrays that begin with a code (docs/format.md). */
-import { type UnknownFormatError, unknownFormat } from '../../../actors/unknown-format.ts';
+/** The operations that a built-in type knows: arrays that begin with a code (docs/reference/format.md). */
+import { type UnknownFormatError, unknownFormat } from '../../../common/unknown-format.ts';
 
 /** For an operation that ends in any number of values. */
 export const ANY_LENGTH = Number.POSITIVE_INFINITY;

@@ -1,7 +1,7 @@
 /** What every replicated object is made of: a view that apply() alone changes, in log order. */
 
 import { types } from 'node:util';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { trimmedError } from '../records/entry-loader.ts';
 import { inTurns } from '../records/log.ts';
 import { isSamePlace, type LogReference } from '../records/log-reference.ts';

@@ -1,5 +1,5 @@
 /** Objects of many elements, whose state is encoded and restored in slices. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { Role } from '../values/value-encoder.ts';
 import type { ObjectBinding } from './object-binding.ts';
 import type { FrozenState, Restoring } from './object-state.ts';

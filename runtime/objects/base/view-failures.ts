@@ -1,6 +1,6 @@
 /** The errors of a view whose apply() or restore() has thrown. Every later call on the view throws them. */
-import { TangoError } from '../../../actors/tango-error.ts';
-import { UnknownFormatError } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 
 export function notApplied(object: string, position: Position, cause: unknown): TangoError {

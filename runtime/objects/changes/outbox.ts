@@ -7,7 +7,7 @@
  *          └──▶ make way ──▶ limit? ──▶ parts of what is too long ──▶ append ──▶ outcomes
  */
 
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { COMMITTED, type RecordOutcome } from '../base/playback-listener.ts';
 import type { DataLimit } from '../checkpoints/data-limit.ts';
@@ -28,7 +28,7 @@ import {
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import { type Change, type ChangeCompletion, ChangeQueue, type Parcel } from './change-queue.ts';
-import type { Straight } from './straight.ts';
+import type { Straight } from './fast-path.ts';
 
 export interface OutboxWorld
   extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'precedence'> {

@@ -4,14 +4,14 @@
  * again, and appended only if it has an effect by then.
  */
 
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
 import { streamOf, type Update } from '../records/record.ts';
-import type { CallLine } from './call-line.ts';
+import type { CallLine } from './call-queue.ts';
 import type { Change, Outcome } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 import { TurnPromises } from './turn-promises.ts';

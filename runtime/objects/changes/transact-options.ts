@@ -1,6 +1,6 @@
 /** What `transact` accepts. */
 import { types } from 'node:util';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import {
   checkDurability,
   checkInteger,

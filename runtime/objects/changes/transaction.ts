@@ -4,7 +4,7 @@
  * changed, and taken back when it ends.
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { type Participant, Trials } from '../base/trials.ts';
 import type { Durability, Position } from '../records/log.ts';
 import { ReadKeys, WALKED_MAX } from '../records/read-set.ts';

@@ -5,7 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import { ANY_STREAM } from '../playback/precedence.ts';

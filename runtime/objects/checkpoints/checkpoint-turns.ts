@@ -4,7 +4,7 @@
  * comes first in the log goes on. The others give way as long as it lives and says now and then that it still
  * writes. Within a process a right in shared memory does the same.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { CHECKPOINTS_ID } from '../base/checkpoint-index.ts';
 import { type LogClient, type Position, type Procedure, pause } from '../records/log.ts';

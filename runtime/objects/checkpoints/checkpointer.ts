@@ -8,7 +8,7 @@
  * objects if their class is known here, otherwise by copying their changes. If this thread dies, that leaves
  * parts that no record names.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { Right } from '../../../shared-memory/view-table.ts';

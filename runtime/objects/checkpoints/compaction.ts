@@ -9,7 +9,7 @@
  * outrun it.
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import {

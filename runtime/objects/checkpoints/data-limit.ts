@@ -6,7 +6,7 @@
  * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The
  * data is measured again only when too much was appended without being tracked, or before a doubtful refusal.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';

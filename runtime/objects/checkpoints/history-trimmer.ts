@@ -1,5 +1,5 @@
 /** Trims the log: by the rule for history, and for `tango.forget`. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { CheckpointTable, PlacedVerdicts } from '../base/checkpoint-table.ts';
 import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';

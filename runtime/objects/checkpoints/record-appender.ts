@@ -1,5 +1,5 @@
 /** Appends records by themselves: checkpoints, what is put into the log again, and changes in parts. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';
 import type { Section } from '../base/checkpoint-index.ts';
 import type { EncodedState } from '../base/object-state.ts';

@@ -1,6 +1,6 @@
 /** Committed changes in log order, for applications that follow them. */
 
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeVerdicts } from '../base/checkpoint-index.ts';
 import type { DirectoryEntry } from '../hosting/directory.ts';

@@ -7,7 +7,7 @@
  * to no object.
  */
 
-import { checkStoredFields } from '../../../actors/unknown-format.ts';
+import { checkStoredFields } from '../../../common/unknown-format.ts';
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import type { ApplyContext } from '../base/player.ts';

@@ -1,6 +1,6 @@
 /** The objects that are open in this thread: each is made once, and played to the position of the others. */
 
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
 import type { ObjectBinding, ObjectPlayer } from '../base/object-binding.ts';

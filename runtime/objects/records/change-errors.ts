@@ -1,7 +1,7 @@
 /** How changes fail, and what that says about whether they are in the log. */
 
-import { TangoError } from '../../../actors/tango-error.ts';
-import { UnknownFormatError } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from './log.ts';
 
 /** Whether the log had no room, be it for an entry, a change or a checkpoint. */

@@ -1,6 +1,6 @@
 /** Loads the records of objects, for playback. */
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';

@@ -1,5 +1,5 @@
 /** Records that do not fit in an entry: cut into parts, and joined again. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import type { Position, Procedure } from './log.ts';
 import { type BatchRecord, decodeRecord, type Large, RecordKind } from './record.ts';

@@ -3,7 +3,7 @@
  * (protocol.md#references: the index over the log). An entry is written once, so the value at a place never
  * changes. Before the place is trimmed, the view gets another one for the value (relocation.ts).
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import type { Position, Procedure } from './log.ts';
 import type { Update } from './record.ts';

@@ -1,6 +1,5 @@
 /** All that the objects know of the log beneath them: nothing else of ../log/ is imported in this folder. */
-export { nextTurn, unlessAborted } from '../../log/abort.ts';
-export { EntryAppends } from '../../log/append-entry.ts';
+
 export {
   abortedError,
   checkInteger,
@@ -8,15 +7,16 @@ export {
   checkPosition,
   checkSignal,
   invalid,
-} from '../../log/arguments.ts';
+} from '../../../common/arguments.ts';
+export { nextTurn, unlessAborted } from '../../log/abort.ts';
+export { EntryAppends } from '../../log/append-entry.ts';
 export { trimPrefix } from '../../log/chain.ts';
 export { isRefusedByDisk } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
+export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/durable-results.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
 export { type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
-export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/kept.ts';
-export { Line } from '../../log/line.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
@@ -25,6 +25,7 @@ export type { MailboxLink } from '../../log/mailbox-link.ts';
 export type { OpenGate } from '../../log/open-gate.ts';
 export { type Pin, pinLog } from '../../log/pins.ts';
 export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
+export { Line } from '../../log/queue.ts';
 export { readPosition, unwritten } from '../../log/read.ts';
 export { type Completion, Settled } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';

@@ -3,8 +3,8 @@
  * code that has just been loaded, a call takes as long as the rest.
  */
 
-import { TangoError } from '../../../actors/tango-error.ts';
-import { unknownFormat } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { unknownFormat } from '../../../common/unknown-format.ts';
 import type { Payload } from '../../../shared-memory/payload-copy.ts';
 import { joinWords } from '../../../shared-memory/words.ts';
 import { textOf } from '../values/known-texts.ts';

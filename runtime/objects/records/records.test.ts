@@ -3,7 +3,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { decodeBatch } from '../../testing/decode-batch.ts';
 import { bytesKept, NONE_ABORTED, RecentEntries } from '../playback/recent-entries.ts';
 import { decodeFlat } from '../values/flat-value.ts';

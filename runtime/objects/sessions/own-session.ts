@@ -11,7 +11,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { ProcessTable } from '../../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';

@@ -1,5 +1,5 @@
 /** Keys of keyed objects as strings: in all threads, equal keys and no others have equal strings. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { decodeValue, encodeValue } from './value-codec.ts';
 import { Role } from './value-encoder.ts';
 import { KEY_BYTES_MAX } from './value-limits.ts';

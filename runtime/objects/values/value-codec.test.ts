@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { decodeKey, encodeKey } from './object-key.ts';
 import { decodeValue, encodeValue } from './value-codec.ts';
 import { Role } from './value-encoder.ts';

@@ -1,6 +1,6 @@
 /** Reads values in the format of value-format.ts. Nothing that it returns refers to the bytes. */
-import { TangoError } from '../../../actors/tango-error.ts';
-import { unknownFormat } from '../../../actors/unknown-format.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { unknownFormat } from '../../../common/unknown-format.ts';
 import { textOf } from './known-texts.ts';
 import { Stack } from './stack.ts';
 import * as format from './value-format.ts';

@@ -1,5 +1,5 @@
 /** Writes values in the format of value-format.ts. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';

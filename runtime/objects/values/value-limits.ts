@@ -1,5 +1,5 @@
 /** How large an encoded value may be, and how it is refused. */
-import type { TangoErrorCode } from '../../../actors/tango-error.ts';
+import type { TangoErrorCode } from '../../../common/tango-error.ts';
 
 /** How deep a value of the application may be nested. Deeper nesting is taken for a mistake. */
 export const DEPTH_MAX = 100;

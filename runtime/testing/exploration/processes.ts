@@ -1,6 +1,6 @@
 /** What processes of an explored log do. Each begins at any time. */
 import type { UnitId } from '../../../actors/actor-ids.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { EntryPlacer } from '../../cluster/entry-placer.ts';
 import { fillPosition } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';

@@ -8,7 +8,7 @@ import { type UnitId, unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
 import { joined, type Rebuild, rebuildOf, withoutUnits } from '../../../actors/next-projection.ts';
 import { type Projection, ProjectionMap } from '../../../actors/projection.ts';
-import type { TangoErrorCode } from '../../../actors/tango-error.ts';
+import type { TangoErrorCode } from '../../../common/tango-error.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';

@@ -44,12 +44,12 @@ export interface SeenMutation extends Mutation {
   readonly isHarmless?: true;
 }
 
-const PARTS = ['shared-memory', 'actors', 'runtime', 'tango-objects'];
+const PARTS = ['common', 'shared-memory', 'actors', 'runtime', 'tango-objects'];
 const EXTENSION = extname(import.meta.url);
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Threads of the tests import the package by its name: they have the edits as well. */
 const PACKAGE = '{ "name": "tangolog", "type": "module", "exports": "./index.js" }';
-const INDEX = ['tango-objects/tango', 'actors/tango-error']
+const INDEX = ['tango-objects/tango', 'common/tango-error']
   .map((name) => `export * from './${name}${EXTENSION}';`)
   .join('\n');
 /** A mutant may loop for ever. */

@@ -1,5 +1,5 @@
 /** An operation of a simulated client, and how it ended. */
-import { TangoError, type TangoErrorCode } from '../../../actors/tango-error.ts';
+import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Position } from '../../log/log-entry.ts';
 

@@ -2,7 +2,7 @@
  * Plays one stream for a test and remembers what it was given. Goes on where history was trimmed,
  * as an application with a checkpoint would.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position, StreamId } from '../../log/log-entry.ts';

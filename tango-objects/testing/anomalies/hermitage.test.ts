@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { chosen } from '../chosen-cases.ts';
+import { chosen } from '../support/chosen-cases.ts';
 import { exploreAll } from './explore.ts';
 import type { Mode } from './mode.ts';
 import type { Scenario } from './scenario.ts';

@@ -1,9 +1,9 @@
 /** Anomalies of transactions over a shared log: real time, unknown outcomes, holes, streams, trims. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TangoError } from '../../../actors/tango-error.ts';
+import type { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { TangoMap } from '../../tango-map.ts';
+import { TangoMap } from '../../map/tango-map.ts';
 import type { Execution } from './execution.ts';
 import { exploreAll, modesOf } from './explore.ts';
 import type { Mode } from './mode.ts';

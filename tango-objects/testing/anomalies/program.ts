@@ -3,7 +3,7 @@
  * stands still. To suspend it, it is left by an exception. To go on it is run again from its start, on
  * the same view, one yield further, and has to see what it saw.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { ListOperation } from '../checkers/list-transaction.ts';
 import { Attempt } from './attempt.ts';
 import type { Host } from './host.ts';

@@ -6,7 +6,7 @@
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { ON_TRIAL } from '../../../runtime/objects/records/log-reference.ts';
-import { TangoMap } from '../../tango-map.ts';
+import { TangoMap } from '../../map/tango-map.ts';
 
 export interface Placed {
   readonly value: string;

@@ -1,5 +1,5 @@
 /** Calls and returns in the order of time: the only thing a checker takes from the clock. */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 
 /** Any unit, as long as it is the same for the whole history; process.hrtime.bigint() is one. */
 export type Time = number | bigint;

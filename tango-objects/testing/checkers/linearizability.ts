@@ -9,7 +9,7 @@
  *   result.verdict; // 'violation'
  *   result.explanation; // … get() gave undefined, from 20 to 30; it would give 1 here …
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { LinearizationSearch, type Placed, type SearchResult } from './linearization-search.ts';
 import type { Model, Operation } from './operation.ts';
 import { inWords, valueKey } from './value-key.ts';

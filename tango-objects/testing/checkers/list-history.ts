@@ -2,7 +2,7 @@
  * What the reads of list transactions tell without looking at cycles: which transactions happened, in
  * which order the values of each list were appended, and reads that no order explains.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { DirectAnomaly } from './anomaly.ts';
 import type { ListKey, ListValue, Transaction } from './list-transaction.ts';
 import { inWords } from './value-key.ts';

@@ -3,7 +3,7 @@
  * remembers where it has been relies on both. Independent of the codec of the log, which may be wrong.
  */
 import { inspect } from 'node:util';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 
 /** -0 is 0 and NaN is itself; the order of an object's properties means nothing. */
 export function valueKey(value: unknown): string {

@@ -10,7 +10,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const SESSION_MS = 2000;

@@ -6,7 +6,7 @@ import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 
 const WAIT_MS = 60_000;
 const SIZES = { logBytes: 4 * 2 ** 20, actorThreads: 1 };

@@ -12,8 +12,8 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../opened-logs.ts';
-import { digestsIn, withoutMemory } from '../refused-opens.ts';
+import { digestsIn, withoutMemory } from '../disk/refused-opens.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 

@@ -2,11 +2,12 @@
  * Transactions over a few lists that every client wants. Each is told before it takes effect, and when it has
  * ended: so of a process that is killed it is known what it may have done.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
+
 import type { Random } from '../../../actors/testing/simulation/random.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import type { TangoMap } from '../../tango-map.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 
 const LISTS = 4;

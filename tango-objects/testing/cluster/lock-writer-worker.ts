@@ -4,7 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import { blockUntilTold } from '../../../shared-memory/testing/block.ts';
 import { attach } from '../../tango.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 
 export interface LockWriterData {
   readonly handle: TangoHandle;

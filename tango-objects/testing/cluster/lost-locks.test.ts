@@ -18,14 +18,14 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { block, unblock } from '../../../shared-memory/testing/block.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, Tango } from '../../tango.ts';
-import type { LockOrder } from '../lock-worker.ts';
+import type { LockOrder } from '../sessions/lock-worker.ts';
 import type { AfterStall, LockWriterData } from './lock-writer-worker.ts';
 
 const LATEST_MS = 30_000;
 /** Several times what it takes to notice a death. */
 const SLOW_MS = 500;
 const SHAPE = { logBytes: 2 ** 22, entryBytesMax: 4096, backpointers: 4 };
-const FILES = { lock: '../lock-worker', writer: './lock-writer-worker' } as const;
+const FILES = { lock: '../sessions/lock-worker', writer: './lock-writer-worker' } as const;
 
 const lostLocks = suite('locks of threads in other processes');
 

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { type Break, BreakingLink } from '../../../runtime/cluster/testing/breaking-link.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
@@ -18,7 +18,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const WAIT_MS = 60_000;

@@ -16,7 +16,7 @@ import { processOf } from '../../../shared-memory/process-table.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, viewsOf } from '../opened-logs.ts';
+import { codeOf, viewsOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 

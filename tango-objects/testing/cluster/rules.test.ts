@@ -10,9 +10,9 @@ import { firstIncarnation } from '../../../shared-memory/process-table.ts';
 import { setTimeout } from '../../../shared-memory/real-time.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
 import { attach, Tango } from '../../tango.ts';
-import type { TangoMap } from '../../tango-map.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 
 const SHAPE = { logBytes: 2 ** 20, entryBytesMax: 4096, backpointers: 4 };
 

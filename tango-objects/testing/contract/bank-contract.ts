@@ -1,6 +1,6 @@
 /** An application's own object passes as well: accounts that conflict one by one. */
 import fc from 'fast-check';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 

@@ -1,9 +1,9 @@
 /** What the cases of a contract run in: two clients of one log, and objects that were not used yet. */
 
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import type { TangoCounter } from '../../counter/tango-counter.ts';
 import { attach, type Tango } from '../../tango.ts';
-import type { TangoCounter } from '../../tango-counter.ts';
-import { LINKS, OpenedLogs } from '../opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { Caller, type ObjectContract } from './object-contract.ts';
 
 const LOG_BYTES = 128 * 2 ** 20;

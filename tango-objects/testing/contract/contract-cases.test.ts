@@ -2,10 +2,10 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { guarded } from '../../kept-value.ts';
+import { guarded } from '../../base/stored-value.ts';
 import { CaseWorld } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { suite, type Test } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { chosen } from '../chosen-cases.ts';
+import { chosen } from '../support/chosen-cases.ts';
 import { CaseWorld } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import type { ObjectContract } from './object-contract.ts';

@@ -1,6 +1,6 @@
 /** What a counter does: each call is of the whole of it, and each change tells the sum. */
 import fc from 'fast-check';
-import { TangoCounter } from '../../tango-counter.ts';
+import { TangoCounter } from '../../counter/tango-counter.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class CounterModel {

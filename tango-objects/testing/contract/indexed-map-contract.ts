@@ -1,7 +1,7 @@
 /** What a map with a secondary index and a codec does: as a map, and it finds entries by their values. */
 import fc from 'fast-check';
-import type { MapOptions } from '../../map-options.ts';
-import { TangoMap } from '../../tango-map.ts';
+import type { MapOptions } from '../../map/map-options.ts';
+import { TangoMap } from '../../map/tango-map.ts';
 import { MapModel, mapContract } from './map-contract.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 import { type Entry, type Range, rangeOf, ranges } from './range-model.ts';

@@ -3,8 +3,8 @@
  * other threads may not do is in tango-ledgers.test.ts.
  */
 import fc from 'fast-check';
-import { TangoError, type TangoErrorCode } from '../../../actors/tango-error.ts';
-import { TangoLedgers } from '../../tango-ledgers.ts';
+import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
+import { TangoLedgers } from '../../ledgers/tango-ledgers.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 interface ModelLedger {

@@ -1,7 +1,7 @@
 /** What a list does: elements conflict one by one, appends with the length, the rest with all. */
 import fc from 'fast-check';
-import { invalid } from '../../../runtime/log/arguments.ts';
-import { TangoList } from '../../tango-list.ts';
+import { invalid } from '../../../common/arguments.ts';
+import { TangoList } from '../../list/tango-list.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class ListModel {

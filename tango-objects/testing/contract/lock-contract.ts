@@ -3,7 +3,7 @@
  * holder are tested in tango-lock.test.ts and places.test.ts.
  */
 import fc from 'fast-check';
-import { TangoLock } from '../../tango-lock.ts';
+import { TangoLock } from '../../lock/tango-lock.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class LockModel {

@@ -1,5 +1,5 @@
 /** A map whose values are in the log is what a map is. */
-import { TangoLogMap } from '../../tango-log-map.ts';
+import { TangoLogMap } from '../../map/tango-log-map.ts';
 import { mapContract } from './map-contract.ts';
 import type { ObjectContract } from './object-contract.ts';
 

@@ -1,8 +1,8 @@
 /** What a map does: keys conflict one by one, `size` and iteration with every key. */
 import fc from 'fast-check';
-import type { ExpiryOptions } from '../../map-options.ts';
-import { TangoMap } from '../../tango-map.ts';
-import type { TangoSortedMap } from '../../tango-sorted-map.ts';
+import type { ExpiryOptions } from '../../map/map-options.ts';
+import { TangoMap } from '../../map/tango-map.ts';
+import type { TangoSortedMap } from '../../map/tango-sorted-map.ts';
 import { type Call, call, type ObjectContract } from './object-contract.ts';
 
 type Key = unknown;

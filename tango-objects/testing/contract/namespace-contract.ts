@@ -1,6 +1,6 @@
 /** What a namespace does, without sessions: nodes conflict one by one, and a node with those that name it. */
 import fc from 'fast-check';
-import { TangoError, type TangoErrorCode } from '../../../actors/tango-error.ts';
+import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
 import { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import { call, type ObjectContract } from './object-contract.ts';

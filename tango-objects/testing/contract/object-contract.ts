@@ -6,9 +6,9 @@
 import { inspect } from 'node:util';
 import { serialize } from 'node:v8';
 import fc from 'fast-check';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
-import { isSame } from '../../same-value.ts';
+import { isSame } from '../../base/same-value.ts';
 import type { Tango } from '../../tango.ts';
 import type { Model } from '../checkers/operation.ts';
 

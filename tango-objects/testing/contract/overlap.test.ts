@@ -3,10 +3,10 @@ import { randomInt } from 'node:crypto';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import type { TangoMap } from '../../tango-map.ts';
-import { chosen } from '../chosen-cases.ts';
-import { OpenedLogs } from '../opened-logs.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 import { CONTRACTS } from './contracts.ts';
 import {
   type Call,

@@ -1,6 +1,6 @@
 /** What a queue does: producers do not conflict, consumers do over what stands in front. */
 import fc from 'fast-check';
-import { TangoQueue } from '../../tango-queue.ts';
+import { TangoQueue } from '../../queue/tango-queue.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class QueueModel {

@@ -1,7 +1,7 @@
 /** What a register does: each call is of the whole of it. */
 import fc from 'fast-check';
-import { isSame } from '../../same-value.ts';
-import { TangoRegister } from '../../tango-register.ts';
+import { isSame } from '../../base/same-value.ts';
+import { TangoRegister } from '../../register/tango-register.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class RegisterModel {

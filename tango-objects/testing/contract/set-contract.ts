@@ -1,6 +1,6 @@
 /** What a set does: members conflict one by one, `size` and iteration with every member. */
 import fc from 'fast-check';
-import { TangoSet } from '../../tango-set.ts';
+import { TangoSet } from '../../set/tango-set.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 
 class SetModel {

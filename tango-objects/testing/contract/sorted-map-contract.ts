@@ -1,6 +1,6 @@
 /** What a sorted map does: as a map, in the order of its keys; ranges conflict with every change. */
 import fc from 'fast-check';
-import { TangoSortedMap } from '../../tango-sorted-map.ts';
+import { TangoSortedMap } from '../../map/tango-sorted-map.ts';
 import {
   composedOfMap,
   MapModel,

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../opened-logs.ts';
+import { codeOf } from '../support/opened-logs.ts';
 import type { CaseWorld } from './case-world.ts';
 import { Caller, expectSame, type Holder, type ObjectContract } from './object-contract.ts';
 

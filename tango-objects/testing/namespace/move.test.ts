@@ -8,7 +8,7 @@ import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../opened-logs.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 import type { NamespaceOrder } from './namespace-worker.ts';
 
 const DEADLINE_MS = 20_000;

@@ -1,14 +1,17 @@
-/** What docs/namespace.md says of nodes and their changes, by two clients on one thread that take turns. */
+/**
+ * What docs/guides/namespace.md says of nodes and their changes, by two clients on one thread that take
+ * turns.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
 import { CREATE, changeNodes, SET } from '../../namespace/node-operations.ts';
 import { NodeTree, type Stat } from '../../namespace/node-tree.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../opened-logs.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({

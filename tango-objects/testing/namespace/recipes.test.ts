@@ -1,11 +1,11 @@
 /** ZooKeeper's recipes, made of public calls alone: leader, lock, barrier, membership, queue, counter. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { OpenedLogs } from '../opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const BOTH = { ephemeral: true, sequential: true };

@@ -1,4 +1,7 @@
-/** What docs/namespace.md says of sessions, with threads that close the log, are killed, or stand still. */
+/**
+ * What docs/guides/namespace.md says of sessions, with threads that close the log, are killed, or stand
+ * still.
+ */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -10,7 +13,7 @@ import { unblock } from '../../../shared-memory/testing/block.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, LINKS, OpenedLogs } from '../opened-logs.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import type { NamespaceOrder } from './namespace-worker.ts';
 
 const DEADLINE_MS = 20_000;

@@ -1,4 +1,4 @@
-/** What docs/namespace.md says of watches, by two clients on one thread. */
+/** What docs/guides/namespace.md says of watches, by two clients on one thread. */
 import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -7,7 +7,7 @@ import type { NodeEvent } from '../../namespace/node-operations.ts';
 import type { NodeWatch, WatchKind } from '../../namespace/node-watches.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../opened-logs.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const logs = new OpenedLogs({ logBytes: 4 * 2 ** 20, attachMax: 16, link: 'direct' });

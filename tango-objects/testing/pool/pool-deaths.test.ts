@@ -9,14 +9,14 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../actors/tango-error.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { amount, IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, LINKS, OpenedLogs } from '../opened-logs.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ABORTS = amount('ABORTS', { short: 4, long: 100 });
 const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 1e6));

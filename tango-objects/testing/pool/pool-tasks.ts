@@ -1,6 +1,6 @@
 /** For tests: the tasks of a pool. */
 import { threadId } from 'node:worker_threads';
-import type * as errors from '../../../actors/tango-error.ts';
+import type * as errors from '../../../common/tango-error.ts';
 import type { Tango } from '../../tango.ts';
 
 // As a user's tasks have it: the package's own, which is not that of the separate modules.

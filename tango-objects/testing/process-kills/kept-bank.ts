@@ -3,10 +3,10 @@
  * changed is told before, and what was acknowledged after it.
  */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { TangoCounter } from '../../counter/tango-counter.ts';
+import type { TangoLock } from '../../lock/tango-lock.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import type { TangoCounter } from '../../tango-counter.ts';
-import type { TangoLock } from '../../tango-lock.ts';
-import type { TangoMap } from '../../tango-map.ts';
 import {
   ACCOUNTS,
   OPENING_BALANCE,

@@ -24,7 +24,7 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
-import { BareLink } from '../bare-link.ts';
+import { BareLink } from '../support/bare-link.ts';
 import type { CommonFindings } from './common-findings.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
 

@@ -1,8 +1,8 @@
 /** What the object clients of a simulated log do, and the history of it. */
 import { clientActor } from '../../../actors/actor-ids.ts';
-import { TangoError } from '../../../actors/tango-error.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
 import type { RecordOutcome } from '../../../runtime/objects/base/playback-listener.ts';

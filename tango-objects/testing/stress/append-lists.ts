@@ -1,7 +1,7 @@
 /** Lists that are appended to without being read: their transactions need no read of what they change. */
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { KeyedMap } from '../../keyed-map.ts';
-import { allOf } from '../../versioned-entries.ts';
+import { KeyedMap } from '../../collections/keyed-map.ts';
+import { allOf } from '../../map/versioned-entries.ts';
 
 interface Append {
   readonly key: string;

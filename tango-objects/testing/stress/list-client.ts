@@ -3,8 +3,8 @@
  * others. Half of them are values of a TangoMap, read and set anew; the others belong to an object that
  * appends blindly. A list that is long enough is followed by the next of its name.
  */
-import { TangoError } from '../../../actors/tango-error.ts';
-import type { TangoMap } from '../../tango-map.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
 import { AppendLists } from './append-lists.ts';
 import type { Outcome } from './journal.ts';
 import { failedOutcome, ObjectClient, type ObjectClientOptions } from './object-client.ts';

@@ -1,7 +1,7 @@
 /** A client of the stress: lanes of operations, each in the journal before it begins and after it ends. */
 import { createHash } from 'node:crypto';
-import type { TangoError } from '../../../actors/tango-error.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { rest } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';

@@ -1,8 +1,8 @@
 /** Single operations on a register, a counter and a map: histories for the linearizability checker. */
 
-import type { TangoCounter } from '../../tango-counter.ts';
-import type { TangoMap } from '../../tango-map.ts';
-import type { TangoRegister } from '../../tango-register.ts';
+import type { TangoCounter } from '../../counter/tango-counter.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
+import type { TangoRegister } from '../../register/tango-register.ts';
 import type { CounterInput, MapInput, RegisterInput } from '../checkers/models.ts';
 import { ObjectClient, type ObjectClientOptions } from './object-client.ts';
 

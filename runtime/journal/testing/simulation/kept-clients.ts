@@ -1,12 +1,12 @@
 /** What the clients of a log that is kept do in the simulator, and what they are told. */
 
 import { clientActor } from '../../../../actors/actor-ids.ts';
-import { TangoError } from '../../../../actors/tango-error.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { trimBelow, trimEntry } from '../../../log/asked-trim.ts';
 import { trimPrefix } from '../../../log/chain.ts';
-import { KeptResults } from '../../../log/kept.ts';
+import { KeptResults } from '../../../log/durable-results.ts';
 import type { LogClient } from '../../../log/log-client.ts';
 import type { LogEntry, Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';

@@ -1,0 +1,86 @@
+/** Checks what the application passes in: every error names the argument, its value and the valid range. */
+import { TangoError } from './tango-error.ts';
+
+/** A value for an error message: short, and safe for any value. */
+export function show(value: unknown): string {
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, 80));
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value === 'function') return 'a function';
+  if (Array.isArray(value)) return `an array of ${value.length}`;
+  return typeof value === 'object' && value !== null ? 'an object' : String(value);
+}
+
+export function invalid(name: string, value: unknown, expected: string): TangoError {
+  const text = `${name} must be ${expected}: ${name}=${show(value)}`;
+  return new TangoError('ERR_INVALID_ARGUMENT', text);
+}
+
+export function checkInteger(name: string, value: unknown, min: number, max: number): number {
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max) {
+    throw invalid(name, value, `an integer from ${min} to ${max}`);
+  }
+  return value;
+}
+
+export function checkPosition(value: unknown, name = 'position'): number {
+  return checkInteger(name, value, 0, Number.MAX_SAFE_INTEGER);
+}
+
+export function checkSignal(signal: unknown): AbortSignal | undefined {
+  const checked = asSignal(signal);
+  if (checked?.aborted) throw abortedError(checked);
+  return checked;
+}
+
+/** As checkSignal, for a call that rejects by itself if the signal was raised. */
+export function asSignal(signal: unknown): AbortSignal | undefined {
+  if (signal === undefined) return undefined;
+  // By what it has: test frameworks run their tests with an AbortSignal of their own.
+  const { aborted, addEventListener } = (signal ?? {}) as Partial<AbortSignal>;
+  const isSignal = typeof aborted === 'boolean' && typeof addEventListener === 'function';
+  if (!isSignal) throw invalid('signal', signal, 'an AbortSignal');
+  return signal as AbortSignal;
+}
+
+export function abortedError(signal: AbortSignal): TangoError {
+  return new TangoError('ERR_ABORTED', 'the operation was aborted', { cause: signal.reason });
+}
+
+export function checkFunction(name: string, value: unknown): void {
+  if (typeof value !== 'function') throw invalid(name, value, 'a function');
+}
+
+/** Refuses option names that do not exist, with the nearest that does. */
+export function checkKeys(what: string, options: unknown, known: readonly string[]): void {
+  if (typeof options !== 'object' || options === null) {
+    throw invalid('options', options, 'an object');
+  }
+  for (const key of Object.keys(options)) {
+    if (known.includes(key)) continue;
+    const nearest = nearestWord(key, known);
+    const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
+    const text = `${what} knows ${known.join(', ')}: option=${show(key)}${hint}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', text);
+  }
+}
+
+/** The known word closest to `word`, if it is close. */
+export function nearestWord(word: string, known: readonly string[]): string | undefined {
+  const distanceMax = Math.max(2, Math.floor(word.length / 3));
+  const distanceTo = (one: string): number => editDistance(word.toLowerCase(), one.toLowerCase());
+  const [nearest] = known.toSorted((a, b) => distanceTo(a) - distanceTo(b));
+  return nearest !== undefined && distanceTo(nearest) <= distanceMax ? nearest : undefined;
+}
+
+function editDistance(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
+  for (let i = 1; i <= a.length; i++) {
+    const next = [i];
+    for (let j = 1; j <= b.length; j++) {
+      const change = row[j - 1] + (a[i - 1] === b[j - 1] ? 0 : 1);
+      next.push(Math.min(change, row[j] + 1, next[j - 1] + 1));
+    }
+    row = next;
+  }
+  return row[b.length];
+}

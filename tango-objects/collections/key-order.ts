@@ -1,0 +1,119 @@
+/**
+ * A total order over the keys of a sorted map, the same in every thread: by type first, then by value, as
+ * in IndexedDB and lmdb. Keys that compare equal have the same encoding, so they conflict with each other.
+ */
+import { types } from 'node:util';
+import { invalid } from '../../common/arguments.ts';
+import { DEPTH_MAX, KEY_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
+
+/** Types in their order: all keys of one type come before those of the next. */
+const NULL = 0;
+const BOOLEAN = 1;
+const NUMBER = 2;
+const BIGINT = 3;
+const STRING = 4;
+const BYTES = 5;
+const DATE = 6;
+const ARRAY = 7;
+
+/**
+ * The key in the form that all equal keys share: zeros have no sign, bytes are a Uint8Array, and nothing is
+ * shared with the caller. Throws ERR_INVALID_ARGUMENT for a key that has no order.
+ */
+export function orderedKey<K>(key: K): K {
+  // Most keys are strings.
+  return typeof key === 'string' ? key : (ordered(key, { depth: 0, elements: 0 }) as K);
+}
+
+/** Where in the key. */
+interface Place {
+  depth: number;
+  /** Of all arrays so far: one that is there several times, or in itself, counts each time. */
+  elements: number;
+}
+
+function ordered(key: unknown, place: Place): unknown {
+  switch (typeof key) {
+    case 'number':
+      return key === 0 ? 0 : key;
+    case 'boolean':
+    case 'bigint':
+    case 'string':
+      return key;
+    case 'object':
+      if (key === null) return key;
+      if (types.isDate(key)) return new Date(key.getTime());
+      if (types.isUint8Array(key)) return Uint8Array.from(key);
+      if (Array.isArray(key)) return orderedArray(key, place);
+  }
+  throw invalid('key', key, EXPECTED);
+}
+
+function orderedArray(key: readonly unknown[], place: Place): unknown[] {
+  if (++place.depth > DEPTH_MAX) throw invalid('key', key, `nested at most ${DEPTH_MAX} deep`);
+  place.elements += key.length;
+  // Each takes a byte at least.
+  if (place.elements > KEY_BYTES_MAX) {
+    throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
+  }
+  const all = Array.from(key, (one) => ordered(one, place));
+  place.depth--;
+  return all;
+}
+
+const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
+
+/** Compares keys that orderedKey() has returned: negative, 0 or positive. */
+export function compareKeys(one: unknown, other: unknown): number {
+  // Most keys are strings, by UTF-16 code units as everywhere in JavaScript.
+  if (typeof one === 'string' && typeof other === 'string') {
+    return one === other ? 0 : one < other ? -1 : 1;
+  }
+  const type = typeOf(one);
+  const otherType = typeOf(other);
+  if (type !== otherType) return type - otherType;
+  switch (type) {
+    case DATE:
+      return compare((one as Date).getTime(), (other as Date).getTime());
+    case BYTES:
+      return Buffer.compare(one as Uint8Array, other as Uint8Array);
+    case ARRAY:
+      return compareArrays(one as unknown[], other as unknown[]);
+    default:
+      return compare(one as number, other as number);
+  }
+}
+
+function typeOf(key: unknown): number {
+  switch (typeof key) {
+    case 'boolean':
+      return BOOLEAN;
+    case 'number':
+      return NUMBER;
+    case 'bigint':
+      return BIGINT;
+    case 'string':
+      return STRING;
+    default:
+      if (key === null) return NULL;
+      if (Array.isArray(key)) return ARRAY;
+      return types.isDate(key) ? DATE : BYTES;
+  }
+}
+
+/** Of two numbers, bigints, booleans or nulls. NaN equals itself and comes after all other numbers. */
+function compare(one: number, other: number): number {
+  if (one < other) return -1;
+  if (one > other) return 1;
+  return Number(Number.isNaN(one)) - Number(Number.isNaN(other));
+}
+
+/** By the first element that differs; a shorter array comes before a longer one that begins with it. */
+function compareArrays(one: readonly unknown[], other: readonly unknown[]): number {
+  const both = Math.min(one.length, other.length);
+  for (let i = 0; i < both; i++) {
+    const order = compareKeys(one[i], other[i]);
+    if (order !== 0) return order;
+  }
+  return one.length - other.length;
+}

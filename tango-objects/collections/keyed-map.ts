@@ -1,0 +1,137 @@
+/** What replicated maps and sets are kept in: equal values are equal keys, and changes can be on trial. */
+import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
+import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
+import { GrowingMap } from './growing-map.ts';
+import { HashTable, MAP_MAX } from './hash-table.ts';
+
+/** The key, or its encoding behind a character that no other text begins with. Equal for equal keys. */
+export type KeyId = unknown;
+
+const ENCODED = '\0';
+
+export function keyIdOf(key: unknown): KeyId {
+  const isOther = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
+  return isOther && key !== null ? ENCODED + encodeKey(key) : key;
+}
+
+function isEncoded(id: KeyId): boolean {
+  return typeof id === 'string' && id.charCodeAt(0) === ENCODED.charCodeAt(0);
+}
+
+/**
+ * A map in which keys that are not primitives are equal if their encodings are. Every operation is O(1),
+ * apart from encoding such a key. Iteration is in the order in which keys were first set.
+ */
+export class KeyedMap<K, V> implements VersionedEntries<K, V> {
+  readonly #mapMax: number;
+  #entries: HashTable<KeyId, V>;
+  /** Keys that are encoded, so that most need not be decoded. undefined: there was none. */
+  #keys: GrowingMap<KeyId, K> | undefined;
+
+  constructor(mapMax = MAP_MAX) {
+    this.#mapMax = mapMax;
+    this.#entries = new HashTable(mapMax);
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get earliest(): number {
+    return this.#entries.earliest;
+  }
+
+  has(key: K): boolean {
+    return this.#entries.has(keyIdOf(key));
+  }
+
+  get(key: K): V | undefined {
+    return this.#entries.get(keyIdOf(key));
+  }
+
+  version(key: K): number | undefined {
+    return this.#entries.version(keyIdOf(key));
+  }
+
+  deadline(key: K): number {
+    return this.#entries.deadline(keyIdOf(key));
+  }
+
+  due(now: number, max: number): K[] {
+    return this.#entries.due(now, max).map((id) => this.#keyOf(id));
+  }
+
+  set(key: K, value: V, version = 0, deadline?: number): void {
+    // The usual keys save a call.
+    const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
+    const id = isId ? key : keyIdOf(key);
+    if (id !== key && isEncoded(id)) this.#keepKey(id, key);
+    this.#entries.set(id, value, version, deadline);
+  }
+
+  delete(key: K): boolean {
+    const id = keyIdOf(key);
+    if (this.#keys !== undefined) this.#dropKey(this.#keys, id);
+    return this.#entries.delete(id);
+  }
+
+  clear(): void {
+    const before = this.#entries;
+    const keys = this.#keys;
+    this.#entries = new HashTable(this.#mapMax);
+    this.#entries.undo = before.undo;
+    this.#keys = undefined;
+    before.undo?.push(() => {
+      this.#entries = before;
+      this.#keys = keys;
+    });
+  }
+
+  tryOut(): Undo {
+    const outer = this.#entries.undo;
+    const steps = outer ?? [];
+    const first = steps.length;
+    this.#entries.undo = steps;
+    const end = (): void => {
+      this.#entries.undo = outer;
+    };
+    return nestable(() => {
+      while (steps.length > first) steps.pop()?.();
+      end();
+    }, end);
+  }
+
+  cursor(): Cursor<K, V> {
+    return this.#entries.cursor((id) => this.#keyOf(id));
+  }
+
+  fresh(): KeyedMap<K, V> {
+    return new KeyedMap();
+  }
+
+  become(other: KeyedMap<K, V>): void {
+    this.#entries = other.#entries;
+    this.#keys = other.#keys;
+  }
+
+  #keepKey(id: KeyId, key: K): void {
+    const keys = (this.#keys ??= new GrowingMap());
+    if (keys.has(id)) return;
+    keys.set(id, key);
+    this.#entries.undo?.push(() => keys.delete(id));
+  }
+
+  #dropKey(keys: GrowingMap<KeyId, K>, id: KeyId): void {
+    const key = keys.get(id);
+    if (key === undefined) return;
+    keys.delete(id);
+    this.#entries.undo?.push(() => keys.set(id, key));
+  }
+
+  /** A key that was deleted may still be ahead of a cursor. */
+  #keyOf(id: KeyId): K {
+    if (!isEncoded(id)) return id as K;
+    return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);
+  }
+}

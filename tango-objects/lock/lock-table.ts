@@ -1,0 +1,383 @@
+/**
+ * All locks of a log, in one object: a change to a lock is a change to this object, under the lock's name.
+ * If each were an object of its own, dropping an unused lock would race with requests for it. A session also
+ * loses all of its locks at one place. But a thread that uses one lock plays the changes to all of them.
+ */
+
+import { abortedError, invalid } from '../../common/arguments.ts';
+import type { TangoError } from '../../common/tango-error.ts';
+import type { Durability } from '../../runtime/log/durability.ts';
+import { inTurns } from '../../runtime/log/turns.ts';
+import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
+import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
+import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
+import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
+import { ALWAYS_ALLOWED, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import type { Undo } from '../../runtime/objects/base/trials.ts';
+import { isCorrupt, isFull } from '../../runtime/objects/records/change-errors.ts';
+import {
+  ANY_TERM,
+  incarnationOf,
+  type SessionId,
+} from '../../runtime/objects/sessions/own-session.ts';
+import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
+import { EndedSessions } from '../base/ended-sessions.ts';
+import { LockHold, type LockHolder } from './lock-hold.ts';
+import { type Holder, LockLines, type Request } from './lock-queues.ts';
+import { LockWaits } from './lock-waits.ts';
+
+/** What a change does, as stored in the log. */
+export const REQUEST = 0;
+const TRY = 1;
+const GIVE_UP = 2;
+export const END_SESSION = 3;
+const OPERATIONS = new OperationTable('locks', {
+  [REQUEST]: 5,
+  [TRY]: 5,
+  [GIVE_UP]: 5,
+  [END_SESSION]: 4,
+});
+
+type AskKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
+
+type Operation =
+  /** `permits`: missing if it is 1. */
+  | readonly [kind: AskKind, session: SessionId, request: number, lock: string, permits?: number]
+  /** The session has ended, and loses these locks and its places in their lines. */
+  | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
+
+/** How a thread has opened a lock. */
+export interface LockUse {
+  readonly permits: number;
+  readonly durability: Durability | undefined;
+}
+
+type OwnRequest = Request & LockUse;
+
+function operationOf(kind: AskKind, { session, number, lock, permits }: Request): Operation {
+  return permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits];
+}
+
+/** For change feeds. */
+export function describeOperation(operation: unknown): unknown {
+  OPERATIONS.check(operation);
+  const [kind, session] = operation as Operation;
+  const what = ['request', 'try', 'giveUp', 'endSession'][kind];
+  return { [what]: incarnationOf(session) };
+}
+
+/** Results of a request other than a token. */
+const WAITS = 0;
+const EXPIRED = -1;
+const OTHER_PERMITS = -2;
+
+/** How many locks a session loses in one change. */
+const LOST_AT_ONCE = 256;
+
+/** For playing the log, which is no endless wait of its own: LockWaits reports those of the callers. */
+const NEVER = new AbortController().signal;
+
+export class LockTable extends SlicedObject<Operation> implements SessionHolder {
+  static readonly typeName: string = 'locks';
+
+  /** For change feeds: as if each lock were an object. */
+  static parts(operation: unknown): [lock: string, operation: unknown][] {
+    OPERATIONS.check(operation);
+    const [, , , locks] = operation as Operation;
+    return [locks].flat().map((lock) => [lock as string, describeOperation(operation)]);
+  }
+
+  readonly #binding: ObjectBinding;
+  readonly #sessions: Sessions | undefined;
+  readonly #ended: EndedSessions;
+  readonly #waits: LockWaits;
+  #lines = new LockLines();
+  /** How many requests this thread has made. */
+  #requests = 0;
+  /** Requests whose callers have gone: they may be in a line, or still get into one. */
+  readonly #abandoned = new Map<number, OwnRequest>();
+  /** The open locks of this thread, by name. */
+  readonly #parts = new Map<string, WeakRef<object>>();
+  readonly #forgotten = new FinalizationRegistry((name: string) => {
+    if (this.#parts.get(name)?.deref() === undefined) this.#parts.delete(name);
+  });
+
+  constructor(binding: ObjectBinding) {
+    super(binding);
+    this.#binding = binding;
+    this.#sessions = binding.sessions;
+    this.#ended = new EndedSessions(binding.sessions?.own);
+    this.#waits = new LockWaits((look) => this.until(() => this.query(look), NEVER));
+  }
+
+  /** See ObjectKeeper. */
+  part<O extends object>(type: ObjectType<O>, name: string): O {
+    const known = this.#parts.get(name)?.deref();
+    if (known !== undefined) return known as O;
+    const part = new type({ ...this.#binding, name, keeper: this });
+    this.#parts.set(name, new WeakRef(part));
+    this.#forgotten.register(part, name);
+    return part;
+  }
+
+  /** The names of the locks that are held. */
+  held(): Iterable<string> {
+    this.ready();
+    return this.#lines.held();
+  }
+
+  holder(lock: string): LockHolder | undefined {
+    this.ready(lock);
+    const holder = this.#lines.holder(lock);
+    return holder && shown(holder);
+  }
+
+  holders(lock: string): LockHolder[] {
+    this.ready(lock);
+    return Array.from(this.#lines.holders(lock), shown).reverse();
+  }
+
+  waiting(lock: string): number {
+    this.ready(lock);
+    return this.#lines.waiting(lock);
+  }
+
+  async acquire(lock: string, use: LockUse, signal: AbortSignal | undefined): Promise<LockHold> {
+    for (;;) {
+      if (signal?.aborted) throw abortedError(signal);
+      const request = this.#newRequest(lock, use);
+      try {
+        let token = await this.#ask<number>(REQUEST, request);
+        if (token === WAITS) {
+          const granted = this.#granted(request, signal);
+          const told = () => this.#binding.told?.(granted) ?? granted;
+          token = await this.#binding.withDurability(use.durability, told);
+        }
+        const hold = this.#holdOf(request, token);
+        if (hold !== undefined) return hold;
+      } catch (error) {
+        await this.#abandon(request, error);
+        throw error;
+      }
+    }
+  }
+
+  tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
+    if (this.#binding.isInBody()) return Promise.resolve(this.tryAcquireSync(lock, use));
+    return inTurns(this.#tryAcquire(lock, use));
+  }
+
+  tryAcquireSync(lock: string, use: LockUse): LockHold | undefined {
+    const dead = this.#endOfDeadHolder(lock);
+    if (dead !== undefined) this.changeSync(dead, [lock], ANY_TERM);
+    const request = this.#newRequest(lock, use);
+    try {
+      const token = this.#askSync<number>(TRY, request);
+      if (token === WAITS) return undefined;
+      return this.#holdOf(request, token) ?? this.tryAcquireSync(lock, use);
+    } catch (error) {
+      if (!this.#binding.isInBody()) void this.#abandon(request, error);
+      throw error;
+    }
+  }
+
+  sessions(): Iterable<SessionId> {
+    return this.#lines.sessions();
+  }
+
+  endedSessions(): Iterable<SessionId> {
+    return this.#ended.values();
+  }
+
+  async endSession(session: SessionId, isDead: boolean): Promise<void> {
+    while (this.#lines.hasSession(session) || (isDead && this.#ended.has(session))) {
+      const locks = this.#lines.locksOf(session, LOST_AT_ONCE);
+      await this.change([END_SESSION, session, isDead, locks], locks, ANY_TERM);
+    }
+  }
+
+  giveBack(): void {
+    for (const request of this.#abandoned.values()) {
+      if (this.#lines.has(request)) void this.#giveUp(request).catch(() => {});
+    }
+  }
+
+  /**
+   * Appends a request in the name of a session that has ended, which tells the thread of the end. An
+   * abandoned request is given up in the log even if the view lacks it: it may still get there.
+   */
+  protected override hasEffect(operation: Operation): boolean {
+    if (operation[0] === END_SESSION) return true;
+    const [kind, session, number, lock, permits = 1] = operation;
+    const lines = this.#lines;
+    if (kind === TRY) {
+      return lines.isFree(lock) || !lines.mayHave(lock, permits) || this.#ended.has(session);
+    }
+    const isOpen = kind === REQUEST || this.#abandoned.has(number);
+    return isOpen || lines.has({ session, number, lock, permits });
+  }
+
+  protected apply(operation: Operation): number | boolean {
+    OPERATIONS.check(operation);
+    if (operation[0] === END_SESSION) {
+      const [, session, isDead, locks] = operation;
+      this.#ended.end(session, isDead);
+      this.#lines.end(session, locks);
+      if (this.#sessions?.own.isOwn(session)) this.#waits.tellAll();
+      else for (const lock of locks) this.#tellHolders(lock);
+      return true;
+    }
+    const [kind, session, number, lock, permits = 1] = operation;
+    const request = { session, number, lock, permits };
+    if (kind === GIVE_UP) {
+      const before = this.#lines.lastToken(lock);
+      const wasThere = this.#lines.remove(request);
+      this.#tellHolders(lock, before);
+      return wasThere;
+    }
+    if (this.#ended.has(session)) return EXPIRED;
+    if (!this.#lines.mayHave(lock, permits)) return OTHER_PERMITS;
+    if (kind === TRY && !this.#lines.isFree(lock)) return WAITS;
+    this.#lines.add(request);
+    this.#sessions?.watch(this);
+    return this.#lines.tokenOf(request) ?? WAITS;
+  }
+
+  /** @internal Requests are small and end with their sessions, so they do not count. */
+  protected [GROWTH_OF](operation: Operation): number {
+    OPERATIONS.check(operation);
+    return operation[0] === REQUEST || operation[0] === TRY ? 0 : ALWAYS_ALLOWED;
+  }
+
+  protected freeze(): FrozenState {
+    return this.#lines.freeze([...this.#ended.values()]);
+  }
+
+  protected restoring(): Restoring {
+    const lines = new LockLines();
+    return lines.restoring((ended) => {
+      this.#lines = lines;
+      this.#ended.restore(ended);
+      this.#sessions?.watch(this);
+      this.#waits.tellAll();
+    });
+  }
+
+  protected override tryOut(): Undo {
+    return this.#lines.tryOut();
+  }
+
+  #ask<R>(kind: AskKind, request: OwnRequest, term?: number): Promise<R> {
+    const change = () => this.change<R>(operationOf(kind, request), [request.lock], term);
+    return this.#binding.withDurability(request.durability, change);
+  }
+
+  #askSync<R>(kind: AskKind, request: OwnRequest, term?: number): R {
+    const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], term);
+    return this.#binding.withDurability(request.durability, change);
+  }
+
+  async #tryAcquire(lock: string, use: LockUse): Promise<LockHold | undefined> {
+    const dead = this.#endOfDeadHolder(lock);
+    if (dead !== undefined) await this.change(dead, [lock], ANY_TERM);
+    const request = this.#newRequest(lock, use);
+    try {
+      const token = await this.#ask<number>(TRY, request);
+      if (token === WAITS) return undefined;
+      return this.#holdOf(request, token) ?? (await this.#tryAcquire(lock, use));
+    } catch (error) {
+      await this.#abandon(request, error);
+      throw error;
+    }
+  }
+
+  async #granted(request: OwnRequest, signal: AbortSignal | undefined): Promise<number> {
+    for (;;) {
+      if (signal?.aborted) throw abortedError(signal);
+      this.ready(request.lock);
+      const token = this.#lines.has(request) ? this.#lines.tokenOf(request) : EXPIRED;
+      if (token !== undefined) return token;
+      await this.#waits.next(request.number, signal);
+    }
+  }
+
+  /** Called when the lock may have further holders. `above`: the last token that was known before. */
+  #tellHolders(lock: string, above?: number): void {
+    for (const { session, number } of this.#lines.holders(lock, above)) {
+      if (this.#sessions?.own.isOwn(session)) this.#waits.tell(number);
+    }
+  }
+
+  /** Whether the request is in the line, or even holds the lock, is not known, unless `error` says so. */
+  async #abandon(request: OwnRequest, error: unknown): Promise<void> {
+    if (isFull(error) || (error as TangoError).code === 'ERR_INVALID_ARGUMENT') return;
+    this.#abandoned.set(request.number, request);
+    await this.#giveUp(request).catch(() => {});
+  }
+
+  async #giveUp(request: OwnRequest): Promise<boolean> {
+    try {
+      const wasThere = await this.#ask<boolean>(GIVE_UP, request, ANY_TERM);
+      this.#abandoned.delete(request.number);
+      return wasThere;
+    } catch (error) {
+      this.#giveUpLater(request, error);
+      throw error;
+    }
+  }
+
+  #giveUpSync(request: OwnRequest): boolean {
+    try {
+      return this.#askSync<boolean>(GIVE_UP, request, ANY_TERM);
+    } catch (error) {
+      if (!this.#binding.isInBody()) this.#giveUpLater(request, error);
+      throw error;
+    }
+  }
+
+  /** Leaves it to giveBack(). */
+  #giveUpLater(request: OwnRequest, error: unknown): void {
+    if (isCorrupt(error)) this.#abandoned.delete(request.number);
+    else this.#abandoned.set(request.number, request);
+  }
+
+  /** undefined: the session that made the request has ended, whether the log says so yet or not. */
+  #holdOf(request: OwnRequest, token: number): LockHold | undefined {
+    if (token === OTHER_PERMITS) {
+      throw invalid('permits', request.permits, 'as many as the lock has while it is in use');
+    }
+    const own = this.#sessions?.own;
+    if (token === EXPIRED || own?.isLive(request.session) !== true) return undefined;
+    const isHeld = (): boolean => {
+      this.ready(request.lock);
+      return own.isLive(request.session) && this.#lines.tokenOf(request) === token;
+    };
+    const session = own.hold(request.session, () => !this.#lines.has(request));
+    return new LockHold(token, session, {
+      isHeld,
+      isInBody: () => this.#binding.isInBody(),
+      release: () => this.#giveUp(request),
+      releaseSync: () => this.#giveUpSync(request),
+    });
+  }
+
+  #newRequest(lock: string, use: LockUse): OwnRequest {
+    // A read-only view has no sessions, and refuses the change.
+    return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...use };
+  }
+
+  /** If a holder's thread has died, there is no need to wait until others notice. */
+  #endOfDeadHolder(lock: string): Operation | undefined {
+    this.ready(lock);
+    if (this.#lines.isFree(lock)) return undefined;
+    for (const { session } of this.#lines.holders(lock)) {
+      if (this.#sessions?.isDead(session)) return [END_SESSION, session, true, [lock]];
+    }
+    return undefined;
+  }
+}
+
+function shown({ token, session }: Holder): LockHolder {
+  return { token, writer: incarnationOf(session) };
+}

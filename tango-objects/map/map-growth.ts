@@ -1,0 +1,120 @@
+/** How the operations of a map change the size of its state, and which entries are due to expire. */
+import {
+  ALWAYS_ALLOWED,
+  elementSize,
+  FREES_UNKNOWN,
+  logValueSize,
+  overwriteGrowth,
+  TYPICAL_POSITION,
+} from '../../runtime/objects/base/state-growth.ts';
+import { contentOf } from '../base/stored-value.ts';
+import {
+  CLEAR,
+  CLEAR_RANGE,
+  DELETE,
+  EXPIRE,
+  type Kept,
+  MAP_OPERATIONS,
+  type Operation,
+  RELOCATE,
+  SET,
+  SET_IF_ABSENT_UNTIL,
+  SET_IF_VERSION_UNTIL,
+  SET_UNTIL,
+  TOUCH,
+} from './map-operation.ts';
+import { NEVER, type VersionedEntries } from './versioned-entries.ts';
+
+/** The sizes that depend on where a map stores its values. `kept`: what the view has for the key. */
+export interface EntrySizes {
+  added(key: unknown, value: unknown, deadline: number): number;
+  removed(key: unknown, kept: Kept, deadline: number): number;
+  overwritten(key: unknown, kept: Kept, value: unknown): number;
+}
+
+export const IN_MEMORY_SIZES: EntrySizes = {
+  added: (key, value, deadline) => entrySize([key, value, TYPICAL_POSITION], deadline),
+  removed: (key, kept, deadline) => IN_MEMORY_SIZES.added(key, contentOf(kept), deadline),
+  overwritten: (_key, kept, value) => overwriteGrowth(contentOf(kept), value),
+};
+
+/**
+ * `read` returns the operation that stored a value, or undefined if it was trimmed. Then a removal counts
+ * only the entry, and an overwrite is assumed to keep the size.
+ */
+export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined): EntrySizes {
+  const valueSize = (key: unknown, value: unknown) => logValueSize(key, [SET, key, value]);
+  const added = (key: unknown, value: unknown, deadline: number) => {
+    const entry = [key, TYPICAL_POSITION, TYPICAL_POSITION, 0, 0, TYPICAL_POSITION];
+    return entrySize(entry, deadline) + valueSize(key, value);
+  };
+  return {
+    added,
+    removed: (key, kept, deadline) => added(key, read(kept)?.[2], deadline),
+    overwritten: (key, kept, value) => {
+      const before = read(kept);
+      return before === undefined ? 0 : valueSize(key, value) - valueSize(key, before[2]);
+    },
+  };
+}
+
+/** An overwrite compares only the values: renewing or adding a deadline never counts as growth. */
+export function mapGrowth<K>(
+  operation: Operation<K>,
+  entries: VersionedEntries<K, Kept>,
+  hasEffect: () => boolean,
+  sizes: EntrySizes,
+): number {
+  MAP_OPERATIONS.check(operation);
+  switch (operation[0]) {
+    case CLEAR:
+    case CLEAR_RANGE:
+      return FREES_UNKNOWN;
+    case TOUCH:
+    case RELOCATE:
+      return 0;
+    case DELETE:
+    case EXPIRE: {
+      const key = operation[1];
+      if (!entries.has(key) || !hasEffect()) return ALWAYS_ALLOWED;
+      return -sizes.removed(key, entries.get(key), entries.deadline(key));
+    }
+    default: {
+      if (!hasEffect()) return 0;
+      const [, key, value] = operation;
+      if (entries.has(key)) return sizes.overwritten(key, entries.get(key), value);
+      return sizes.added(key, value, deadlineOf(operation));
+    }
+  }
+}
+
+/** `entries.earliest` may belong to a removed entry. due() corrects it when it finds nothing. */
+export function nextDeadline<K>(entries: VersionedEntries<K, Kept>): number {
+  for (let deadline = entries.earliest; ; ) {
+    if (deadline === NEVER || entries.due(deadline, 1).length > 0) return deadline;
+    const corrected = entries.earliest;
+    if (corrected === deadline) return deadline;
+    deadline = corrected;
+  }
+}
+
+/** Up to `count` keys that are due at `now`, each with the operation that expires it. */
+export function dueOperations<K>(
+  entries: VersionedEntries<K, Kept>,
+  now: number,
+  count: number,
+): [key: K, operation: Operation<K>][] {
+  if (count <= 0) return [];
+  // An entry without a deadline is stored with Infinity, and must never be due.
+  const keys = entries.due(Math.min(now, Number.MAX_VALUE), count);
+  return keys.map((key) => [key, [EXPIRE, key, entries.deadline(key)]]);
+}
+
+function entrySize(entry: readonly unknown[], deadline: number): number {
+  return elementSize(deadline === NEVER ? entry : [...entry, deadline]);
+}
+
+function deadlineOf(operation: Operation<unknown>): number {
+  if (operation[0] === SET_UNTIL || operation[0] === SET_IF_ABSENT_UNTIL) return operation[3];
+  return operation[0] === SET_IF_VERSION_UNTIL ? operation[4] : NEVER;
+}

@@ -1,0 +1,121 @@
+/** What changes to maps look like in the log. */
+
+import { invalid } from '../../common/arguments.ts';
+import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
+import type { MapChange } from '../base/change-types.ts';
+import type { KeyRange } from './key-range.ts';
+import { TIMELESS } from './versioned-entries.ts';
+
+/** What a change does. */
+export const SET = 0;
+export const SET_IF_ABSENT = 1;
+export const SET_IF_VERSION = 2;
+export const DELETE = 3;
+export const CLEAR = 4;
+export const RELOCATE = 5;
+export const SET_UNTIL = 6;
+export const SET_IF_ABSENT_UNTIL = 7;
+export const SET_IF_VERSION_UNTIL = 8;
+export const TOUCH = 9;
+export const EXPIRE = 10;
+export const CLEAR_RANGE = 11;
+
+export const MAP_OPERATIONS = new OperationTable('map', {
+  [SET]: 3,
+  [SET_IF_ABSENT]: 3,
+  [SET_IF_VERSION]: 4,
+  [DELETE]: 2,
+  [CLEAR]: 1,
+  [RELOCATE]: 6,
+  [SET_UNTIL]: 4,
+  [SET_IF_ABSENT_UNTIL]: 4,
+  [SET_IF_VERSION_UNTIL]: 5,
+  [TOUCH]: 3,
+  [EXPIRE]: 4,
+  [CLEAR_RANGE]: 3,
+});
+
+/** The options of a range that CLEAR_RANGE may store. */
+export const RANGE_FIELDS = ['gte', 'gt', 'lte', 'lt', 'prefix', 'reverse', 'offset', 'limit'];
+
+/** Lists, not objects with named fields: they are encoded and decoded several times faster. */
+export type Operation<K> =
+  | readonly [typeof SET | typeof SET_IF_ABSENT, key: K, value: Kept]
+  | readonly [typeof SET_IF_VERSION, key: K, value: Kept, version: number | undefined]
+  | readonly [typeof DELETE, key: K]
+  | readonly [typeof CLEAR]
+  | Relocate<K>
+  | readonly [typeof SET_UNTIL | typeof SET_IF_ABSENT_UNTIL, key: K, value: Kept, deadline: number]
+  | readonly [
+      typeof SET_IF_VERSION_UNTIL,
+      key: K,
+      value: Kept,
+      version: number | undefined,
+      deadline: number,
+    ]
+  | readonly [typeof TOUCH, key: K, deadline: number]
+  | Expire<K>
+  | ClearRange;
+
+/** Deletes the key if it still has this deadline. `sweeper`: the writer, if no read has asked for it. */
+type Expire<K> = readonly [typeof EXPIRE, key: K, deadline: number, sweeper?: number | undefined];
+
+/** `now`: the caller's time, since offset and limit do not count what is due. */
+export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: number];
+
+/** A map that keeps places finds the value here as well, instead of at the place that the numbers name. */
+export type Relocate<K> = readonly [
+  typeof RELOCATE,
+  key: K,
+  value: Kept,
+  position: number,
+  index: number,
+  update: number,
+];
+
+/**
+ * A value as the view has it. With a codec it is bytes, so that all views are equal, whether they have the
+ * codec or not. Or it is the place of the value in the log.
+ */
+export type Kept = unknown;
+
+/** For change feeds. */
+export function describeOperation(operation: Operation<unknown>): MapChange {
+  MAP_OPERATIONS.check(operation);
+  const [, key, value] = operation;
+  switch (operation[0]) {
+    case CLEAR:
+      return { clear: true };
+    case CLEAR_RANGE:
+      if (operation[2] === TIMELESS) return { clearRange: operation[1] };
+      return { clearRange: operation[1], now: operation[2] };
+    case DELETE:
+      return { delete: key };
+    case EXPIRE:
+      return { delete: key, expired: true };
+    case TOUCH:
+      return { touch: key, expiresAt: operation[2] };
+    case SET_UNTIL:
+      return { set: key, value, expiresAt: operation[3] };
+    case SET_IF_ABSENT:
+      return { set: key, value, ifAbsent: true };
+    case SET_IF_ABSENT_UNTIL:
+      return { set: key, value, ifAbsent: true, expiresAt: operation[3] };
+    case SET_IF_VERSION:
+      return { set: key, value, ifVersion: operation[3] };
+    case SET_IF_VERSION_UNTIL:
+      return { set: key, value, ifVersion: operation[3], expiresAt: operation[4] };
+    case SET:
+    case RELOCATE:
+      return { set: key, value };
+  }
+}
+
+/** Throws ERR_INVALID_ARGUMENT for a version that versionOf() cannot have returned for a key in the log. */
+export function checkVersion(version: unknown): void {
+  if (version === undefined) return;
+  // The transaction under way may have set the key itself.
+  if (Number.isSafeInteger(version) && Number(version) >= 0 && version !== ON_TRIAL) return;
+  throw invalid('version', version, 'what versionOf() returned for a key that is in the log');
+}

@@ -1,0 +1,317 @@
+/** The state of a map in one thread: what operations do to it, and how it gets into a checkpoint and back. */
+
+import { invalid } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import { checkStoredArray } from '../../common/unknown-format.ts';
+import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
+import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
+import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { MAY_LACK_EFFECT } from '../../runtime/objects/base/replicated-object.ts';
+import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
+import {
+  DUE_OPERATIONS,
+  ELEMENT_COUNT,
+  GROWTH_OF,
+  NEXT_DEADLINE,
+} from '../../runtime/objects/base/state-growth.ts';
+import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
+import type { MapChange } from '../base/change-types.ts';
+import { contentOf, keep, shown } from '../base/stored-value.ts';
+import { KeyIndexes } from './key-indexes.ts';
+import { MapExpiry } from './map-expiry.ts';
+import { dueOperations, IN_MEMORY_SIZES, mapGrowth, nextDeadline } from './map-growth.ts';
+import {
+  CLEAR,
+  checkVersion,
+  DELETE,
+  describeOperation,
+  EXPIRE,
+  type Kept,
+  MAP_OPERATIONS,
+  type Operation,
+  SET,
+  SET_IF_ABSENT,
+  SET_IF_ABSENT_UNTIL,
+  SET_IF_VERSION,
+  SET_IF_VERSION_UNTIL,
+  SET_UNTIL,
+  TOUCH,
+} from './map-operation.ts';
+import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
+import { allOf, NEVER, type VersionedEntries } from './versioned-entries.ts';
+
+export type StoredEntry<K> = readonly [
+  key: K,
+  kept: Kept,
+  version: number,
+  deadline: number | undefined,
+];
+
+/** The most elements that an entry has in a checkpoint. */
+export const MAP_ENTRY_LENGTH = 4;
+
+export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
+  /** For change feeds. With a codec, values are bytes. */
+  static describe(operation: unknown): MapChange {
+    return describeOperation(operation as Operation<unknown>);
+  }
+
+  readonly #binding: ObjectBinding;
+  /** Whether values are in the view, and not only in the log. */
+  readonly #hasValues: boolean;
+  protected readonly stored: VersionedEntries<K, Kept>;
+  protected readonly valueCodec: ValueCodec<V> | undefined;
+  /** Whether keys and values are kept as they are. */
+  protected readonly isPlain: boolean;
+  /** undefined: the view has never had a deadline, or is one of history, where nothing falls due. */
+  protected expiry: MapExpiry<K> | undefined;
+  protected readonly newIndexes: () => KeyIndexes<K, V> | undefined;
+  /** undefined: there are none. */
+  protected indexes: KeyIndexes<K, V> | undefined;
+
+  /** @internal `compare`: the order of keys; undefined: the order in which they were first set. */
+  constructor(
+    binding: ObjectBinding,
+    entries: VersionedEntries<K, Kept>,
+    compare?: (one: K, other: K) => number,
+    where: MapOptions['values'] = 'memory',
+  ) {
+    super(binding);
+    this.#binding = binding;
+    this.stored = entries;
+    // A class of the application may do with them what it likes.
+    this.ownsOperations = this.apply === MapView.prototype.apply;
+    const { codec, indexes, values = where } = checkMapOptions<K, V>('a map', binding.options);
+    if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
+    this.valueCodec = codec;
+    this.#hasValues = where === 'memory';
+    this.isPlain = codec === undefined && compare === undefined && this.#hasValues;
+    this.newIndexes = () => indexes && new KeyIndexes(indexes, entries, compare);
+    this.indexes = this.newIndexes();
+  }
+
+  /** @internal For adapters/, which are given a map but not its log. */
+  protected get adapterBinding(): ObjectBinding {
+    return this.#binding;
+  }
+
+  /** The value as it is read. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
+  protected decoded(kept: Kept): V {
+    const value = shown(kept);
+    if (this.valueCodec === undefined) return value as V;
+    if (value instanceof Uint8Array) return this.valueCodec.decode(value);
+    const text = `a value was set without the codec: object=${this.name}`;
+    throw new TangoError('ERR_TYPE_MISMATCH', text, { object: this.name });
+  }
+
+  /** What the view keeps of a value that is set at `at`. */
+  protected kept(value: Kept, _at: ApplyContext): Kept {
+    return keep(value);
+  }
+
+  /** The value for which kept() returned this. */
+  protected read(kept: Kept): V {
+    return this.decoded(kept);
+  }
+
+  /** The indexes, over everything that is in the view. Call ready() first. */
+  protected indexed(): KeyIndexes<K, V> {
+    return this.indexes ?? new KeyIndexes<K, V>({}, this.stored);
+  }
+
+  /** The key as it is kept. Throws ERR_INVALID_ARGUMENT if it cannot be a key. */
+  protected keyOf(key: K): K {
+    return key;
+  }
+
+  /** The map has a deadline, or is about to get one. */
+  protected watchDeadlines(): void {
+    const binding = this.#binding;
+    if (binding.time === undefined) return;
+    this.expiry ??= new MapExpiry<K>(
+      {
+        object: this,
+        binding,
+        entries: this.stored,
+        ready: (key) => this.ready(key),
+        writeSync: (operation, keys) => this.writeSync(operation, keys),
+      },
+      binding.time,
+    );
+    this.expiry.watch();
+  }
+
+  protected override check(operation: Operation<K>): void {
+    if (operation[0] === SET_IF_VERSION || operation[0] === SET_IF_VERSION_UNTIL)
+      checkVersion(operation[3]);
+  }
+
+  /** @internal A class of the application may have a hasEffect() of its own. */
+  protected override [MAY_LACK_EFFECT](operation: Operation<K>): boolean {
+    return operation[0] !== SET || this.hasEffect !== MapView.prototype.hasEffect;
+  }
+
+  /** Here and in apply(), lists are read by index: until that is compiled, iterators cost more than calls. */
+  protected override hasEffect(operation: Operation<K>): boolean {
+    const entries = this.stored;
+    switch (operation[0]) {
+      case SET:
+        return true;
+      case SET_IF_ABSENT:
+      case SET_IF_ABSENT_UNTIL:
+        return !entries.has(operation[1]);
+      case SET_IF_VERSION:
+      case SET_IF_VERSION_UNTIL:
+        return entries.version(operation[1]) === operation[3];
+      case EXPIRE:
+        return entries.deadline(operation[1]) === operation[2];
+      case DELETE:
+      case TOUCH:
+        return entries.has(operation[1]);
+      case CLEAR:
+        return entries.size > 0;
+      default:
+        return true;
+    }
+  }
+
+  protected apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
+    // A plain set is the hot path, and needs no call.
+    if (operation?.[0] !== SET || operation.length !== 3) MAP_OPERATIONS.check(operation);
+    let deadline = NEVER;
+    switch (operation[0]) {
+      case SET:
+      case SET_IF_ABSENT:
+      case SET_IF_VERSION:
+        break;
+      case SET_UNTIL:
+      case SET_IF_ABSENT_UNTIL:
+      case SET_IF_VERSION_UNTIL:
+        deadline = operation[operation.length - 1] as number;
+        this.watchDeadlines();
+        break;
+      default:
+        return this.#applyOther(operation);
+    }
+    if (operation[0] !== SET && !this.hasEffect(operation)) return false;
+    const key = operation[1];
+    const value = operation[2];
+    const isPlain = this.isPlain && typeof value !== 'object';
+    this.stored.set(key, isPlain ? value : this.kept(value, at), at.position, deadline);
+    this.indexes?.set(key, () => this.decoded(keep(value)));
+    return true;
+  }
+
+  /** @internal */
+  protected [GROWTH_OF](operation: Operation<K>): number {
+    return mapGrowth(operation, this.stored, () => this.hasEffect(operation), IN_MEMORY_SIZES);
+  }
+
+  /** @internal */
+  protected [ELEMENT_COUNT](): number {
+    return this.stored.size;
+  }
+
+  /** @internal */
+  protected [NEXT_DEADLINE](): number {
+    return nextDeadline(this.stored);
+  }
+
+  /** @internal */
+  protected [DUE_OPERATIONS](now: number, count: number): [K, Operation<K>][] {
+    return dueOperations(this.stored, now, count);
+  }
+
+  /** An entry in a checkpoint. Its deadline, if it has one, is added at the end. */
+  protected stateOf(key: K, kept: Kept, version: number): unknown[] {
+    return [key, contentOf(kept), version];
+  }
+
+  /** The entry for which a checkpoint has this. */
+  protected entryOf(state: unknown): StoredEntry<K> {
+    checkStoredArray('state', 'map', state, MAP_ENTRY_LENGTH);
+    const [key, value, version, deadline] = state as unknown as StoredEntry<K>;
+    return [key, keep(value), version, deadline];
+  }
+
+  protected freeze(): FrozenState {
+    const states = allOf(this.stored.cursor(), ({ key, value, version, deadline }) => {
+      const state = this.stateOf(key, value, version);
+      if (deadline !== NEVER) state.push(deadline);
+      return state;
+    });
+    return { slices: slicesOf(states) };
+  }
+
+  protected restoring(): Restoring {
+    const entries = this.stored.fresh();
+    // Without the values, they are made when they are asked for.
+    const indexes = this.#hasValues ? this.newIndexes() : undefined;
+    return {
+      take: (slice) => {
+        checkStoredArray('state', 'map', slice);
+        for (const state of slice) {
+          const [key, kept, version, deadline = NEVER] = this.entryOf(state);
+          entries.set(key, kept, version, deadline);
+          indexes?.set(key, () => this.decoded(kept));
+        }
+      },
+      end: () => {
+        this.stored.become(entries);
+        this.indexes = indexes;
+        if (entries.earliest !== NEVER) this.watchDeadlines();
+      },
+    };
+  }
+
+  protected override tryOut(): Undo {
+    const undo = this.stored.tryOut();
+    const undoIndexes = this.indexes?.tryOut();
+    if (undoIndexes === undefined) return undo;
+    return nestable(
+      () => {
+        undo();
+        undoIndexes();
+      },
+      () => {
+        undo.keep?.();
+        undoIndexes.keep?.();
+      },
+    );
+  }
+
+  /** The operations that set no value. */
+  #applyOther(operation: Operation<K>): boolean | undefined {
+    switch (operation[0]) {
+      case DELETE:
+        return this.#delete(operation[1]);
+      case EXPIRE:
+        if (this.expiry !== undefined) this.expiry.sweeper = operation[3] ?? this.expiry.sweeper;
+        return this.hasEffect(operation) && this.#delete(operation[1]);
+      case TOUCH:
+        return this.#touch(operation[1], operation[2]);
+      case CLEAR:
+        this.stored.clear();
+        this.indexes?.clear();
+        return undefined;
+      default:
+        // Only another kind of map has it.
+        throw MAP_OPERATIONS.unknown(operation);
+    }
+  }
+
+  #delete(key: K): boolean {
+    const isDeleted = this.stored.delete(key);
+    this.indexes?.delete(key);
+    return isDeleted;
+  }
+
+  #touch(key: K, deadline: number): boolean {
+    const version = this.stored.version(key);
+    if (version === undefined) return false;
+    this.stored.set(key, this.stored.get(key), version, deadline);
+    this.indexes?.touch(key);
+    this.watchDeadlines();
+    return true;
+  }
+}

@@ -1,0 +1,126 @@
+/** Goes through a range of a sorted tree by rank, so that counting, skipping and seeking are O(log n). */
+import { compareKeys } from '../collections/key-order.ts';
+import type { SortedNode } from '../collections/sorted-node.ts';
+import { isAbove, isBelow, type KeyRange } from './key-range.ts';
+import { type Cursor, dueInRow } from './versioned-entries.ts';
+
+/** How to read the keys of a tree. */
+export interface RowShape {
+  /** What bounds are compared with. */
+  bound(row: unknown): unknown;
+  /** The key of the map. */
+  key(row: unknown): unknown;
+}
+
+const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
+
+/** Knows the bounds and the direction; offset and limit are up to its user. The tree must not change. */
+export class RangeCursor<K, V> implements Cursor<K, V> {
+  readonly #root: SortedNode<unknown>;
+  readonly #shape: RowShape;
+  readonly #isReverse: boolean;
+  /** The ranks within the bounds: [from, to). */
+  readonly #from: number;
+  readonly #to: number;
+  /** The cursor stands between two entries, and so many are below it. */
+  place: number;
+  /** The leaf of the last entry, the ranks that it holds, and the entry's row. */
+  #leaf: SortedNode<unknown>;
+  #leafFrom = 0;
+  #leafTo = 0;
+  #row = 0;
+
+  constructor(root: SortedNode<unknown>, range: KeyRange, shape = KEYS) {
+    this.#root = this.#leaf = root;
+    this.#shape = shape;
+    this.#isReverse = range.reverse === true;
+    const { gte, gt, lte, lt, prefix } = range;
+    const hasLow = gte !== undefined || gt !== undefined || prefix !== undefined;
+    const hasHigh = lte !== undefined || lt !== undefined || prefix !== undefined;
+    this.#from = hasLow ? root.countWhile((row) => isBelow(shape.bound(row), range)) : 0;
+    const to = hasHigh ? root.countWhile((row) => !isAbove(shape.bound(row), range)) : root.size;
+    this.#to = Math.max(this.#from, to);
+    this.place = this.#isReverse ? this.#to : this.#from;
+  }
+
+  get key(): K {
+    return this.#shape.key(this.#leaf.keys[this.#row]) as K;
+  }
+
+  get value(): V {
+    return this.#leaf.values[this.#row] as V;
+  }
+
+  get version(): number {
+    return this.#leaf.numbers[this.#row];
+  }
+
+  get deadline(): number {
+    return this.#leaf.deadline(this.#row);
+  }
+
+  /** How many entries are ahead, due or not. */
+  get left(): number {
+    return this.#isReverse ? this.place - this.#from : this.#to - this.place;
+  }
+
+  advance(now: number): boolean {
+    const step = this.#isReverse ? -1 : 1;
+    while (this.left > 0) {
+      const rank = this.#isReverse ? --this.place : this.place++;
+      if ((rank < this.#leafFrom || rank >= this.#leafTo) && !this.#descend(rank, now)) continue;
+      this.#row = rank - this.#leafFrom;
+      const { deadlines } = this.#leaf;
+      if (deadlines === undefined || deadlines[this.#row] > now) return true;
+      this.place += step * Math.min(this.left, dueInRow(deadlines, this.#row + step, step, now));
+    }
+    return false;
+  }
+
+  /** Passes `count` entries, or all that are left. Tells of those that are due, and returns their number. */
+  pass(count: number, now: number, found?: (key: K, deadline: number) => void): number {
+    const passed = Math.min(count, this.left);
+    const from = this.#isReverse ? this.place - passed : this.place;
+    this.place += this.#isReverse ? -passed : passed;
+    let due = 0;
+    this.#root.visitDue(now, from, from + passed, (row, deadline) => {
+      found?.(this.#shape.key(row) as K, deadline);
+      due++;
+      return true;
+    });
+    return due;
+  }
+
+  /** Passes `count` entries that are not due, or all that are left. */
+  passLive(count: number, now: number): void {
+    for (let rest = count; rest > 0 && this.advance(now); ) rest = this.pass(rest - 1, now);
+  }
+
+  /** See RangeIterator. `bound` is as orderedKey() returns it. */
+  seek(bound: unknown): void {
+    const place = this.#root.countWhile((row) => {
+      const order = compareKeys(this.#shape.bound(row), bound);
+      return order < 0 || (order === 0 && this.#isReverse);
+    });
+    this.place = Math.min(Math.max(place, this.#from), this.#to);
+  }
+
+  /** Finds the leaf. False: all of a node on the way is due, and the cursor has passed that instead. */
+  #descend(rank: number, now: number): boolean {
+    let node = this.#root;
+    let from = 0;
+    while (!node.isLeaf) {
+      let row = 0;
+      while (rank >= from + node.numbers[row]) from += node.numbers[row++];
+      const to = from + node.numbers[row];
+      node = node.child(row);
+      if (node.latest > now) continue;
+      this.place = this.#isReverse ? Math.max(from, this.#from) : Math.min(to, this.#to);
+      return false;
+    }
+    this.#leaf = node;
+    this.#leafFrom = from;
+    this.#leafTo = from + node.keys.length;
+    return true;
+  }
+}

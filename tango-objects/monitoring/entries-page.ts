@@ -1,0 +1,71 @@
+/** The entries of a map, a page at a time: `entries?map=NAME&find=TEXT&from=N`. */
+
+import { invalid } from '../../common/arguments.ts';
+import { type Html, html } from '../../runtime/dashboard/html.ts';
+import { whole } from '../../runtime/dashboard/shown-figures.ts';
+import { nextTurn } from '../../runtime/log/abort.ts';
+import { isTurnOver } from '../../runtime/log/turns.ts';
+import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import { ReplicatedMap } from '../map/replicated-map.ts';
+import { openView } from './object-info.ts';
+import { MAP_CLASSES } from './object-survey.ts';
+import { shownText, shownTime, shownValue } from './shown-text.ts';
+
+const ENTRIES_MAX = 50;
+
+type AnyMap = ReplicatedMap<unknown, unknown>;
+
+export function entriesLink(query: Readonly<Record<string, string>>): string {
+  return `entries?${new URLSearchParams(query)}`;
+}
+
+/** Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
+export async function entriesPage(world: PastWorld, query: URLSearchParams): Promise<Html> {
+  const [name, find, start] = ['map', 'find', 'from'].map((one) => query.get(one) ?? '');
+  if (!/^\d{0,15}$/.test(start)) throw invalid('from', start, 'an integer from 0 on');
+  const from = Number(start);
+  const map = await mapOf(world, name);
+  const found = await findKeys(map, find, from);
+  const rows = found.slice(0, ENTRIES_MAX).map((key) => {
+    const deadline = map.expiresAt(key);
+    const until = deadline === undefined ? '' : html` <small>until ${shownTime(deadline)}</small>`;
+    return html`<tr><td><code>${shownValue(key)}</code></td>
+<td><code>${shownValue(map.get(key))}</code>${until}</td></tr>`;
+  });
+  const link = (text: string, at: number): Html =>
+    html`<a href="${entriesLink({ map: name, find, from: `${at}` })}">${text}</a>`;
+  const shown = rows.length === 0 ? 'none' : `${whole(from + 1)} to ${whole(from + rows.length)}`;
+  return html`<h2><bdi>${shownText(name)}</bdi></h2>
+<form action="entries"><input type="hidden" name="map" value="${name}">
+<input type="search" name="find" value="${find}" placeholder="part of a key" aria-label="part of a key">
+<button>Find</button></form>
+<table class="entries"><thead><tr><th>key</th><th>value</th></tr></thead><tbody>${rows}</tbody></table>
+<p class="ends note"><span>${from > 0 ? link('previous', Math.max(0, from - ENTRIES_MAX)) : ''}</span>
+<small>${shown} ${find === '' ? 'of' : 'found among'} ${whole(map.size)}</small>
+<span>${found.length > ENTRIES_MAX ? link('next', from + ENTRIES_MAX) : ''}</span></p>`;
+}
+
+/** The view that is open in this thread, which knows its codec, or else a copy. */
+async function mapOf(world: PastWorld, name: string): Promise<AnyMap> {
+  const copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
+  const isWanted = (one: ListedObject): boolean =>
+    one.name === name && MAP_CLASSES.includes(one.type) && openView(world, one.id) === undefined;
+  await copies.follow((all) => all.filter(isWanted));
+  const entry = world.directory.entries.get(name);
+  const view = entry && (openView(world, entry.id) ?? copies.view(entry.id)?.object);
+  if (view instanceof ReplicatedMap) return view;
+  throw invalid('map', name, 'the name of a map');
+}
+
+/** One more than a page has, if there is a next page. */
+async function findKeys(map: AnyMap, find: string, from: number): Promise<unknown[]> {
+  const found: unknown[] = [];
+  let passed = 0;
+  for (const key of map.keys()) {
+    if (isTurnOver()) await nextTurn();
+    if (find !== '' && !(typeof key === 'string' ? key : shownValue(key)).includes(find)) continue;
+    if (passed++ >= from && found.push(key) > ENTRIES_MAX) break;
+  }
+  return found;
+}

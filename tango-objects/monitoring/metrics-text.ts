@@ -1,0 +1,80 @@
+/** The text format of Prometheus, version 0.0.4: labels, metric families, and merging the texts of logs. */
+
+import { invalid, show } from '../../common/arguments.ts';
+import { TangoError } from '../../common/tango-error.ts';
+
+export type Labels = Readonly<Record<string, string>>;
+
+export interface Sample {
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/** Prometheus reserves names that start with two underscores. */
+const LABEL_NAME = /^(?!__)[a-zA-Z_]\w*$/;
+/** Prometheus gives these labels a meaning in histograms and summaries. */
+const RESERVED_LABELS = ['le', 'quantile'];
+const COMMENT = /^# (?:HELP|TYPE) (\S+) /;
+const SAMPLE = /^(([a-zA-Z_:][\w:]*)(?:\{.*\})?) \S+$/s;
+
+/** Returns a copy, sorted by name. `taken`: names that samples have already. Throws ERR_INVALID_ARGUMENT. */
+export function checkLabels(labels: unknown, taken: readonly string[]): Labels {
+  if (Object.prototype.toString.call(labels) !== '[object Object]') {
+    throw invalid('labels', labels, "an object such as { log: 'orders' }");
+  }
+  const entries = Object.entries(labels as object).sort(([a], [b]) => (a < b ? -1 : 1));
+  const reserved = [...taken, ...RESERVED_LABELS];
+  for (const [name, value] of entries) {
+    if (!LABEL_NAME.test(name)) {
+      throw invalid(
+        'label',
+        name,
+        'a name of letters, digits and _, not starting with a digit or __',
+      );
+    }
+    if (reserved.includes(name)) throw invalid('label', name, `none of ${reserved.join(', ')}`);
+    // To Prometheus, an empty value is the same as no label.
+    if (typeof value !== 'string' || value === '') {
+      throw invalid(`labels.${name}`, value, 'a string that is not empty');
+    }
+  }
+  return Object.fromEntries(entries);
+}
+
+/** A name that ends in `_total` is a counter. */
+export function familyText(name: string, help: string, samples: readonly Sample[]): string {
+  const type = name.endsWith('_total') ? 'counter' : 'gauge';
+  const lines = samples.map(({ labels, value }) => `${name}${labelsText(labels)} ${value}\n`);
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
+}
+
+function labelsText(labels: Labels): string {
+  const escaped = (text: string): string => text.replace(/["\\]/g, '\\$&').replace(/\n/g, '\\n');
+  const pairs = Object.entries(labels).map(([name, text]) => `${name}="${escaped(text)}"`);
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
+}
+
+/**
+ * Combines results of `tango.metrics()` into one text for Prometheus, in which each metric has one HELP line,
+ * one TYPE line, and all its samples together. Throws ERR_INVALID_ARGUMENT if an argument is not such a
+ * result, or if two samples have the same name and labels: give each log its own `labels`.
+ */
+export function mergeMetrics(...texts: readonly string[]): string {
+  const families = new Map<string, Set<string>>();
+  const series = new Set<string>();
+  for (const text of texts) {
+    if (typeof text !== 'string') throw invalid('text', text, 'a result of metrics()');
+    for (const line of text.split('\n').filter((one) => one !== '')) {
+      const [, key, sampleName] = SAMPLE.exec(line) ?? [];
+      const name = sampleName ?? COMMENT.exec(line)?.[1];
+      if (!name?.startsWith('tangolog_')) throw invalid('line', line, 'from a result of metrics()');
+      if (series.has(key)) {
+        const expected = 'each log needs its own labels, but a series occurs twice';
+        throw new TangoError('ERR_INVALID_ARGUMENT', `${expected}: series=${show(key)}`);
+      }
+      if (key !== undefined) series.add(key);
+      families.set(name, (families.get(name) ?? new Set<string>()).add(`${line}\n`));
+    }
+  }
+  return Array.from(families.values(), (lines) => [...lines].join('')).join('');
+}

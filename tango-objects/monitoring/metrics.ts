@@ -1,0 +1,65 @@
+/**
+ * `tango.metrics()`: figures in the text format of Prometheus, version 0.0.4 (docs/operations/metrics.md).
+ */
+import { checkKeys } from '../../common/arguments.ts';
+import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import type { TangoStats } from '../../runtime/stats/tango-stats.ts';
+import { TangoJobs } from '../jobs/tango-jobs.ts';
+import { checkLabels, familyText, type Sample } from './metrics-text.ts';
+import { elementsOf, unlessGone } from './object-info.ts';
+
+/** Each object is a series that Prometheus has to keep. */
+const OBJECTS_MAX = 100;
+const OWN_LABELS = ['object', 'class', 'state'];
+
+export interface MetricsOptions {
+  /**
+   * Added to every sample, such as `{ log: 'orders' }`, so that `mergeMetrics` can serve several logs
+   * together. Values are strings that are not empty. The names `object`, `class`, `state`, `le` and
+   * `quantile` are reserved.
+   */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+}
+
+export function metricsText(world: PastWorld, stats: TangoStats, options: MetricsOptions): string {
+  checkKeys('metrics', options, ['labels']);
+  const { labels = {} } = options;
+  const common = checkLabels(labels, OWN_LABELS);
+  world.gate.check();
+  const { memory, all, attached, disk } = stats;
+  const { jobs, elements } = objectSamples(world);
+  const family = (suffix: string, help: string, values: number | readonly Sample[]): string => {
+    const samples = typeof values === 'number' ? [{ labels: {}, value: values }] : values;
+    const labelled = samples.map((one) => ({ ...one, labels: { ...common, ...one.labels } }));
+    return familyText(`tangolog_${suffix}`, help, labelled);
+  };
+  return [
+    family('memory_used_bytes', 'Bytes of the states of all objects.', memory.used),
+    family('memory_limit_bytes', 'Bytes of objects for which the log has room.', memory.limit),
+    family('appends_total', 'Entries that this process has appended.', all.appends),
+    family('conflicts_total', 'Attempts of transactions that have lost.', all.conflicts),
+    family('threads', 'Threads that are attached.', attached),
+    family('disk_behind', 'Positions that the disk does not have yet.', disk?.behind ?? 0),
+    family('jobs', 'Jobs by their state.', jobs),
+    family('object_elements', 'Elements of the largest open objects.', elements),
+  ].join('');
+}
+
+function objectSamples({ hosted }: PastWorld): Record<'jobs' | 'elements', Sample[]> {
+  const jobs: Sample[] = [];
+  const elements: Sample[] = [];
+  for (const { object: view, name: object, type } of hosted.byId.values()) {
+    unlessGone(() => {
+      const value = elementsOf(view);
+      if (value === undefined) return;
+      elements.push({ labels: { object, class: typeNameOf(type) }, value });
+      if (!(view instanceof TangoJobs)) return;
+      const stats = view.stats();
+      for (const state of ['waiting', 'running', 'failed'] as const) {
+        jobs.push({ labels: { object, state }, value: stats[state] });
+      }
+    });
+  }
+  return { jobs, elements: elements.sort((a, b) => b.value - a.value).slice(0, OBJECTS_MAX) };
+}

@@ -1,0 +1,163 @@
+/**
+ * What the dashboard shows of objects, as plain data. Objects that are open in this thread are read as they
+ * are. Of the others it keeps copies, so a thread that has opened nothing shows them all the same.
+ */
+import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
+import type { PastWorld } from '../../runtime/objects/history/history.ts';
+import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
+import { countChanges } from '../../runtime/stats/object-figures.ts';
+import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
+import { type JobInfo, type JobStats, TangoJobs } from '../jobs/tango-jobs.ts';
+import type { LockHolder } from '../lock/lock-hold.ts';
+import { LockTable } from '../lock/lock-table.ts';
+import { elementsOf, isLocks, openView, unlessGone } from './object-info.ts';
+
+const OBJECTS_MAX = 50;
+const LOCKS_MAX = 20;
+/** Among so many locks those with the longest lines are looked for. */
+const LOCKS_SEARCHED_MAX = 2000;
+const JOB_OBJECTS_MAX = 20;
+/** Of each state. */
+const JOBS_MAX = 5;
+/** What is copied only to count its elements: objects, and their bytes in a checkpoint. */
+const [COUNTED_MAX, COUNTED_BYTES_MAX] = [200, 8 * 2 ** 20];
+
+export const MAP_CLASSES: readonly string[] = ['map', 'sorted-map', 'log-map'];
+const COUNTED_CLASSES = [...MAP_CLASSES, 'set', 'list', 'queue', 'namespace', 'ledgers'];
+
+export interface ObjectRow extends ListedObject {
+  readonly bytes: number;
+  readonly elements: number | undefined;
+  /** Per second, since the look before. */
+  readonly changes: number;
+}
+
+export interface LockRow {
+  readonly name: string;
+  readonly holders: readonly LockHolder[];
+  readonly waiting: number;
+}
+
+export interface JobsRow extends JobStats {
+  readonly name: string;
+  /** The last that have failed, some that run, and the first that wait. */
+  readonly some: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobInfo<unknown>[]>>;
+}
+
+/** The rows that there is room for. */
+export interface Rows<R> {
+  readonly rows: readonly R[];
+  readonly hasMore: boolean;
+}
+
+export interface Survey {
+  /** Bytes of all states. */
+  readonly used: number;
+  readonly objects: Rows<ObjectRow>;
+  readonly locks: Rows<LockRow>;
+  readonly jobs: Rows<JobsRow>;
+}
+
+export class ObjectSurvey {
+  readonly #world: PastWorld;
+  readonly #sizes: StateSizes;
+  readonly #copies: Copies;
+  #before: { readonly tail: number; readonly ms: number } | undefined;
+
+  constructor(world: PastWorld, sizes: StateSizes) {
+    this.#sizes = sizes;
+    this.#world = world;
+    this.#copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
+  }
+
+  /** One call at a time. Does not wait for a cluster: the page matters most when that is away. */
+  async look(): Promise<Survey> {
+    const world = this.#world;
+    world.gate.check();
+    const now = { tail: world.client.tail(), ms: world.client.context.now() };
+    const before = this.#before ?? now;
+    this.#before = now;
+    const counts = await world.run(countChanges(world, before.tail, now.tail));
+    world.gate.check();
+    const sizes = await this.#sizes.read();
+    await this.#copies.follow((all) => this.#toCopy(all, sizes));
+    const all = listObjects(world);
+    const objects = all
+      .filter((object) => !isLocks(object))
+      .map((object) => ({
+        ...object,
+        bytes: sizes.bytes.get(object.id) ?? 0,
+        elements: unlessGone(() => elementsOf(this.#view(object.id))),
+        changes: (1000 * (counts.get(streamOf(object.id)) ?? 0)) / Math.max(1, now.ms - before.ms),
+      }))
+      .sort((a, b) => b.changes - a.changes || b.bytes - a.bytes);
+    const table = all.find(isLocks);
+    const jobs = all.filter(isJobs);
+    return {
+      used: sizes.used,
+      objects: firstRows(objects, OBJECTS_MAX),
+      locks: firstRows(unlessGone(() => lockRows(table && this.#view(table.id))) ?? [], LOCKS_MAX),
+      jobs: {
+        rows: firstOf(jobs, JOB_OBJECTS_MAX).flatMap(
+          ({ id }) => unlessGone(() => jobsRow(this.#view(id))) ?? [],
+        ),
+        hasMore: jobs.length > JOB_OBJECTS_MAX,
+      },
+    };
+  }
+
+  #view(object: ObjectId): unknown {
+    return openView(this.#world, object) ?? this.#copies.view(object)?.object;
+  }
+
+  #toCopy(all: readonly ListedObject[], sizes: Sizes): ListedObject[] {
+    const isClosed = ({ id }: ListedObject): boolean => openView(this.#world, id) === undefined;
+    const shown = [...all.filter(isLocks), ...firstOf(all.filter(isJobs), JOB_OBJECTS_MAX)];
+    const counted: ListedObject[] = [];
+    let left = COUNTED_BYTES_MAX;
+    for (const object of all.filter(isClosed)) {
+      const bytes = sizes.bytes.get(object.id) ?? 0;
+      if (!COUNTED_CLASSES.includes(object.type) || bytes > left) continue;
+      left -= bytes;
+      if (counted.push(object) === COUNTED_MAX) break;
+    }
+    return [...shown.filter(isClosed), ...counted];
+  }
+}
+
+function isJobs({ type }: ListedObject): boolean {
+  return type === TangoJobs.typeName;
+}
+
+function lockRows(table: unknown): LockRow[] {
+  if (!(table instanceof LockTable)) return [];
+  return firstOf(table.held(), LOCKS_SEARCHED_MAX)
+    .map((name) => ({ name, holders: table.holders(name), waiting: table.waiting(name) }))
+    .filter(({ holders }) => holders.length > 0)
+    .sort((a, b) => b.waiting - a.waiting);
+}
+
+function jobsRow(jobs: unknown): JobsRow | undefined {
+  if (!(jobs instanceof TangoJobs)) return undefined;
+  const stats = jobs.stats();
+  // Those that wait come first there, and list() would go through all of them.
+  const waiting = firstOf(jobs.saved(), Math.min(JOBS_MAX, stats.waiting));
+  const running = firstOf(jobs.list('running'), JOBS_MAX);
+  const failed = firstOf(jobs.list('failed').reverse(), JOBS_MAX);
+  return { name: jobs.name, ...stats, some: { failed, running, waiting } };
+}
+
+/** Sorted by name, so that they stay in their places from second to second. */
+function firstRows<R extends { readonly name: string }>(all: readonly R[], most: number): Rows<R> {
+  const rows = all.slice(0, most).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { rows, hasMore: all.length > most };
+}
+
+function firstOf<T>(all: Iterable<T>, most: number): T[] {
+  const first: T[] = [];
+  for (const one of all) {
+    if (first.length === most) break;
+    first.push(one);
+  }
+  return first;
+}

@@ -1,0 +1,133 @@
+/** A task that awaits one call after the other leaves the thread to others now and then. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { readFileSync } from 'node:fs';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { heapBytes } from '../support/heap-bytes.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { type Calls, promisedCalls } from './async-calls.ts';
+
+const CALLS_MAX = 20_000;
+
+const LOOK_MS = 20;
+const LOOKS_MAX = 500;
+
+const calls = suite('promised calls');
+const logs = new OpenedLogs({ logBytes: 2 ** 25 });
+
+calls.after.each(() => logs.close());
+
+/** Whether a timer runs while the call is awaited again and again, whatever comes of it. */
+async function letsTimersRun(call: () => unknown): Promise<boolean> {
+  let hasRun = false;
+  const timer = setTimeout(() => {
+    hasRun = true;
+  }, 0);
+  try {
+    for (let i = 0; i < CALLS_MAX && !hasRun; i++) {
+      const result = call();
+      await Promise.resolve(result).catch(() => {});
+    }
+    return hasRun;
+  } catch {
+    // It has thrown instead: there is nothing to await.
+    return true;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function starving(all: Readonly<Record<string, Calls>>): Promise<string[]> {
+  const found: string[] = [];
+  for (const [name, methods] of Object.entries(all)) {
+    for (const [method, call] of Object.entries(methods)) {
+      if (!(await letsTimersRun(call))) found.push(`${name}.${method}`);
+    }
+  }
+  return found;
+}
+
+for (const link of LINKS) {
+  calls(`leave timers their turn in a loop: ${link}`, async () => {
+    const tango = await logs.open({ link });
+    const all = await promisedCalls(tango);
+    assert.equal(await starving(all), []);
+    await tango.close();
+    assert.equal(await starving(all), [], 'once the log is closed');
+  });
+}
+
+inLongRun(calls)('keep nothing of the async context of their callers', async () => {
+  const contexts = new AsyncLocalStorage<object>();
+  const kept = new Map<string, WeakRef<object>>();
+  const inContext = <T>(name: string, call: () => T): T => {
+    const context = { name };
+    kept.set(name, new WeakRef(context));
+    return contexts.run(context, call);
+  };
+  const tango = await inContext('open', () => logs.openWithThreads());
+  const all = await inContext('objects', () => promisedCalls(tango));
+  for (const [name, methods] of Object.entries(all)) {
+    for (const [method, call] of Object.entries(methods)) {
+      await inContext(`${name}.${method}`, async () => call()).catch(() => {});
+    }
+  }
+  // Timers that go off once have theirs until then.
+  for (let look = 0; look < LOOKS_MAX && kept.size > 0; look++) {
+    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    heapBytes();
+    for (const [name, context] of kept) if (context.deref() === undefined) kept.delete(name);
+  }
+  assert.equal([...kept.keys()], []);
+});
+
+calls('are all known here', async () => {
+  const all = await promisedCalls(await logs.open());
+  const unknown: string[] = [];
+  for (const [name, methods] of declaredPromises()) {
+    for (const method of methods) {
+      if (!Object.hasOwn(all[name] ?? {}, method)) unknown.push(`${name}.${method}`);
+    }
+  }
+  assert.equal(unknown, []);
+});
+
+const DECLARED = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) (\w+)/;
+const PROMISED =
+  /^ {4}(\[?[\w.]+\]?)(?:<.*>)?\(.*\): .*\b(?:Promise|AsyncBodyRefused|AsyncIterable|AsyncGenerator)\b/;
+
+/** The names of public methods that promise something, by the class or interface that declares them. */
+function declaredPromises(): Map<string, Set<string>> {
+  const read = (path: string): string =>
+    readFileSync(new URL(`../../../${path}.d.ts`, import.meta.url), 'utf8');
+  const found = new Map<string, Set<string>>();
+  const index = read('index');
+  const exported = new Set(index.match(/\w+/g));
+  const paths = [...index.matchAll(/'\.\/(.*)\.ts'/g)].map(([, path]) => path);
+  for (const path of new Set([...paths, 'runtime/tango'])) {
+    for (const [name, methods] of declaredIn(read(path))) {
+      if (exported.has(name)) found.set(name, new Set([...(found.get(name) ?? []), ...methods]));
+    }
+  }
+  // What an object is made with; its own calls come from there.
+  found.delete('ObjectBinding');
+  return found;
+}
+
+function declaredIn(text: string): [name: string, methods: string[]][] {
+  const found: [name: string, methods: string[]][] = [];
+  let isInternal = false;
+  // Parameters with fields take several lines.
+  for (const line of text.replace(/\{\n(?: {8}.*\n)+ {4}\}/g, '{}').split('\n')) {
+    const [, name] = DECLARED.exec(line) ?? [];
+    if (name !== undefined) found.push([name, []]);
+    const [, method] = PROMISED.exec(line) ?? [];
+    if (method !== undefined && !isInternal) found.at(-1)?.[1].push(method);
+    if (line.includes('@internal')) isInternal = true;
+    else if (!/^ *(?:\/\*\*|\*)/.test(line)) isInternal = false;
+  }
+  return found;
+}
+
+calls.run();

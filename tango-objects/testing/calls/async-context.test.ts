@@ -1,0 +1,82 @@
+/** Code of the application runs in the async context (AsyncLocalStorage) of the call that it belongs to. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+
+const LATEST_MS = 20_000;
+const REQUESTS = 40;
+/** From the third conflict on there is a pause before a body runs again. */
+const CONFLICTS = 4;
+
+const context = suite('async context');
+const logs = new OpenedLogs({ logBytes: 2 ** 22 });
+const requests = new AsyncLocalStorage<number>();
+
+context.after.each(() => logs.close());
+
+for (const link of LINKS) {
+  context(`a body has that of its caller, whenever it runs: ${link}`, async () => {
+    const tango = await logs.open({ link });
+    const map = await tango.map<string, number>('m');
+    const its = await (await logs.attach(tango)).map<string, number>('m');
+    const seen: (number | undefined)[][] = Array.from({ length: REQUESTS }, () => []);
+    const request = (i: number): Promise<void> =>
+      tango.transact(() => {
+        seen[i].push(requests.getStore());
+        map.get('contended');
+        if (seen[i].length <= CONFLICTS) its.setSync('contended', i);
+        map.setSync('own', i);
+      });
+    const all = seen.map((_, i) => requests.run(i, request, i));
+    // It waits for what was called before, and takes it to its end.
+    requests.run(-1, () => map.setSync('blocking', 1));
+    await within(LATEST_MS, 'all requests', Promise.all(all));
+    assert.equal(
+      seen,
+      seen.map((_, i) => Array.from({ length: CONFLICTS + 1 }, () => i)),
+    );
+  });
+}
+
+context('until() looks in that of its caller', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<string, number>('m');
+  const seen = new Set<number | undefined>();
+  const found = requests.run(1, () =>
+    tango.until(() => {
+      seen.add(requests.getStore());
+      return map.get('found');
+    }),
+  );
+  for (let i = 0; i < 10; i++) await requests.run(2, () => map.set('other', i));
+  await requests.run(3, () => map.set('found', 1));
+  await within(LATEST_MS, 'it', found);
+  assert.equal([...seen], [1]);
+});
+
+context('the signal of a lost lock calls in that of the code that asked for it', async () => {
+  const tango = await logs.open();
+  const hold = await (await tango.lock('l')).acquire();
+  const heard = requests.run(1, () => {
+    const { signal } = hold;
+    return new Promise((resolve) => {
+      signal.addEventListener('abort', () => resolve(requests.getStore()));
+    });
+  });
+  const { session = 0 } = await tango.namespace('to know the session');
+  const { threads, views } = new LogMemory(tango.handle.buffers);
+  const places = Array.from({ length: threads.count }, (_, thread) => thread);
+  const own = places.find((one) => threads.incarnation(one) === incarnationOf(session));
+  assert.ok(own !== undefined && views.endSession(own, views.beats(own)));
+  assert.is(
+    requests.run(2, () => hold.isHeld),
+    false,
+  );
+  assert.is(await within(LATEST_MS, 'the signal', heard), 1);
+});
+
+context.run();

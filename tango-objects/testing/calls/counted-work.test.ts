@@ -1,0 +1,223 @@
+/**
+ * What a call takes does not depend on what lies beside its job: entries that are loaded, bytes that are
+ * decoded and states that are asked for are counted, with few neighbours and with many.
+ */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
+import { ValueDecoder } from '../../../runtime/objects/values/value-decoder.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import type { Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
+
+const work = suite('counted work');
+const logs = new OpenedLogs({ logBytes: 32 * 2 ** 20, compaction: false });
+
+work.after.each(() => logs.close());
+
+interface Work {
+  /** Entries. */
+  readonly loaded: number;
+  /** Bytes of values. */
+  readonly decoded: number;
+}
+
+async function workOf(call: () => unknown): Promise<Work> {
+  const { tryLoad } = EntryLoader.prototype;
+  const { decode } = ValueDecoder.prototype;
+  let loaded = 0;
+  let decoded = 0;
+  EntryLoader.prototype.tryLoad = function (...args) {
+    loaded++;
+    return tryLoad.apply(this, args);
+  };
+  ValueDecoder.prototype.decode = function (bytes, start, end, first) {
+    // With `first` it reads a few properties, however long the value is.
+    if (first === undefined) decoded += end - start;
+    return decode.call(this, bytes, start, end, first);
+  };
+  try {
+    await call();
+    return { loaded, decoded };
+  } finally {
+    EntryLoader.prototype.tryLoad = tryLoad;
+    ValueDecoder.prototype.decode = decode;
+  }
+}
+
+/** With ten times the neighbours it takes the same, give or take a few entries. */
+function expectSame(few: Work, many: Work): void {
+  const text = `${JSON.stringify(few)}, with many neighbours ${JSON.stringify(many)}`;
+  assert.ok(few.decoded > 0, text);
+  assert.ok(many.loaded <= few.loaded + 8 && many.decoded <= few.decoded + 100, text);
+}
+
+async function withObjects(count: number): Promise<Tango> {
+  const tango = await logs.open();
+  const names = Array.from({ length: count }, (_, i) => `c${i}`);
+  await Promise.all(names.map(async (name) => (await tango.counter(name)).add(1)));
+  return tango;
+}
+
+work('opening one of many objects after a checkpoint', async () => {
+  const opening = async (count: number): Promise<Work> => {
+    const tango = await withObjects(count);
+    await tango.checkpoint();
+    const other = await logs.attach(tango);
+    // The first one reads which objects the checkpoint has.
+    await other.counter('c1');
+    await other.sync();
+    return workOf(async () => assert.is((await other.counter('c2')).value, 1));
+  };
+  expectSame(await opening(30), await opening(300));
+});
+
+work('opening an object in a log with many checkpoints, now and in the past', async () => {
+  const opening = async (checkpoints: number): Promise<[now: Work, past: Work, feed: Work]> => {
+    const tango = await withObjects(10);
+    for (let i = 0; i < checkpoints; i++) await tango.checkpoint();
+    const position = await tango.sync();
+    await (await tango.counter('new')).add(1);
+    const now = await workOf(() => tango.counter('newer'));
+    const past = await workOf(async () => (await tango.at(position)).counter('c1'));
+    const feed = await workOf(async () => {
+      for await (const { updates } of tango.changes({ from: position, to: await tango.sync() })) {
+        assert.is(updates.length, 1);
+        break;
+      }
+    });
+    return [now, past, feed];
+  };
+  const few = await opening(4);
+  for (const [i, many] of (await opening(40)).entries()) expectSame(few[i], many);
+});
+
+inLongRun(work)('opening an object with few changes, of which one was just now', async () => {
+  const opening = async (changes: number): Promise<Work> => {
+    const tango = await logs.open();
+    const [busy, quiet] = [await tango.counter('busy'), await tango.counter('quiet')];
+    for (let i = 0; i < changes; i++) busy.addSync(1);
+    quiet.addSync(1);
+    const past = await tango.at(await tango.sync());
+    return workOf(async () => assert.is((await past.counter('quiet')).value, 1));
+  };
+  expectSame(await opening(70_000), await opening(90_000));
+  assert.ok((await opening(70_000)).loaded < 50, 'it goes from entry to entry');
+});
+
+/** Tells how often it was asked for its state. */
+class Asked extends TangoObject<number> {
+  static count = 0;
+  static isSlow = false;
+  /** What a view adds to each change: differs between threads if it is not 0. */
+  static error = 0;
+  #value = 0;
+
+  get value(): number {
+    return this.query(() => this.#value);
+  }
+
+  add(value: number): Promise<void> {
+    return this.update(value);
+  }
+
+  protected apply(value: number): void {
+    this.#value += value + Asked.error;
+  }
+
+  protected checkpoint(): unknown {
+    Asked.count++;
+    const end = performance.now() + 1;
+    while (Asked.isSlow && performance.now() < end);
+    return this.#value;
+  }
+
+  protected restore(state: unknown): void {
+    this.#value = state as number;
+  }
+}
+
+const OBJECTS = 400;
+const CHANGED = 20;
+
+async function openAsked(tango: Tango): Promise<Asked[]> {
+  const names = Array.from({ length: OBJECTS }, (_, i) => `a${i}`);
+  return Promise.all(names.map((name) => tango.object(Asked, name)));
+}
+
+inLongRun(work)(
+  'a checkpoint asks few objects for their states in a turn of the event loop',
+  async () => {
+    const tango = await logs.open();
+    const all = await openAsked(tango);
+    await Promise.all(all.map((one) => one.add(1)));
+    let most = 0;
+    let isOn = true;
+    let before = Asked.count;
+    const look = (): void => {
+      most = Math.max(most, Asked.count - before);
+      before = Asked.count;
+      if (isOn) setImmediate(look);
+    };
+    setImmediate(look);
+    Asked.isSlow = true;
+    try {
+      const ended = tango.checkpoint();
+      const begun = Asked.count;
+      while (Asked.count < begun + CHANGED) await new Promise((resolve) => setImmediate(resolve));
+      // They change while others are asked, and have to be asked first.
+      for (let i = 0; i < CHANGED; i++) await all[OBJECTS - 1 - i].add(1);
+      const covered = await ended;
+      const changes = new Map<string, number>();
+      for await (const { updates } of tango.changes({ from: 0, to: covered })) {
+        for (const { object } of updates) changes.set(object, (changes.get(object) ?? 0) + 1);
+      }
+      const past = await tango.at(covered);
+      let isMeanwhile = false;
+      for (const { name, value } of all.slice(-CHANGED)) {
+        const then = (await past.object(Asked, name)).value;
+        assert.is(then, changes.get(name), name);
+        isMeanwhile ||= then < value;
+      }
+      assert.ok(isMeanwhile, 'some have changed since the mark');
+    } finally {
+      Asked.isSlow = false;
+      isOn = false;
+    }
+    assert.ok(before >= OBJECTS / 2, 'all of them were asked');
+    assert.ok(most <= OBJECTS / 10, `${most} states in a turn`);
+  },
+);
+
+work('a mark asks few views for their digests at once, and every one in time', async () => {
+  const tango = await logs.open();
+  const all = await openAsked(tango);
+  const other = await logs.attach(tango);
+  const same = await openAsked(other);
+  await Promise.all(all.map((one) => one.add(1)));
+  await other.sync();
+  Asked.error = 1;
+  await all[OBJECTS - 1].add(1);
+  Asked.error = 0;
+  assert.is(same[OBJECTS - 1].value, 2);
+  const ended = tango.checkpoint();
+  await ended;
+  const before = Asked.count;
+  assert.is(same[0].value, 1);
+  assert.ok(Asked.count - before < OBJECTS / 2, `${Asked.count - before} at once`);
+  const end = Date.now() + 10_000;
+  for (;;) {
+    try {
+      assert.type(same[OBJECTS - 1].value, 'number');
+    } catch (error) {
+      assert.is((error as { code?: string }).code, 'ERR_CORRUPT');
+      break;
+    }
+    assert.ok(Date.now() < end, 'the view that differs is told');
+    await new Promise((resolve) => setTimeout(resolve, 1));
+  }
+  assert.is(same[0].value, 1, 'the others go on');
+});
+
+work.run();

@@ -1,0 +1,81 @@
+/** Programs under the fake timers of test frameworks: nothing waits for a clock that stands, or jumps. */
+import { mock } from 'node:test';
+import { install } from '@sinonjs/fake-timers';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+
+const DEADLINE_MS = 60_000;
+const HOUR_MS = 3_600_000;
+
+interface Fakes {
+  /** The fake clock goes on by that. */
+  tick(ms: number): void;
+  remove(): void;
+}
+
+const FRAMEWORKS: Record<string, () => Fakes> = {
+  'node:test': () => {
+    mock.timers.enable();
+    return { tick: (ms) => mock.timers.tick(ms), remove: () => mock.timers.reset() };
+  },
+  // What vitest and jest have. They leave Node itself its nextTick(): without, no socket ever opens.
+  '@sinonjs/fake-timers': () => {
+    const clock = install({ toNotFake: ['nextTick'] });
+    return { tick: (ms) => void clock.tick(ms), remove: () => clock.uninstall() };
+  },
+};
+
+const fakeTimers = suite('fake timers');
+
+for (const [name, fake] of Object.entries(FRAMEWORKS)) {
+  for (const link of LINKS) {
+    fakeTimers(`of ${name} hang nothing: ${link}`, async () => {
+      const logs = new OpenedLogs({ logBytes: 4 << 20, link, sessionTimeoutMs: 5000 });
+      const fakes = fake();
+      try {
+        await within(DEADLINE_MS, 'all of it', useAll(logs, fakes));
+        await within(DEADLINE_MS, 'close()', logs.close());
+      } finally {
+        fakes.remove();
+      }
+    });
+  }
+}
+
+async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const map = await tango.map<string, number>('m');
+  const its = await other.map<string, number>('m');
+  const lock = await tango.lock('l');
+  const hold = await lock.acquire();
+
+  const changes = tango.changes()[Symbol.asyncIterator]();
+  const next = changes.next();
+  const found = tango.until(() => map.get('a'));
+  const taken = (await tango.queue<string>('q')).take();
+  tick(HOUR_MS);
+  await its.set('a', 1);
+  await (await other.queue<string>('q')).push('job');
+  assert.is(await found, 1);
+  assert.is(await taken, 'job');
+  assert.equal((await next).value?.updates[0].operation, { set: 'a', value: 1 });
+
+  for (let i = 0; i < 600; i++) await map.set('b', i);
+  await tango.transact(() => map.setSync('c', 3));
+  await tango.sync();
+  tick(HOUR_MS);
+  assert.ok(hold.isHeld, 'a clock that jumps ends no session');
+  await hold.release();
+
+  const pool = tango.pool<typeof import('../pool/pool-tasks.ts')>({
+    module: new URL('../pool/pool-tasks.js', import.meta.url),
+    maxThreads: 1,
+  });
+  assert.is(await pool.run('same', 4), 4);
+  await pool.close();
+}
+
+fakeTimers.run();

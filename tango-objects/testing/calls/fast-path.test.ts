@@ -1,0 +1,125 @@
+/** Whatever closes the fast path of a thread's changes, it opens again once the cause is gone. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { DISK_FULL } from '../../../actors/sequencer.ts';
+import { ANY_STREAM } from '../../../runtime/objects/playback/precedence.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
+import { Right } from '../../../shared-memory/view-table.ts';
+import { open, type Tango } from '../../tango.ts';
+import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+
+const LOG_BYTES = 2 ** 22;
+
+const fastPath = suite('the fast path opens again');
+const logs = new OpenedLogs({ link: 'direct', logBytes: LOG_BYTES, entryBytesMax: 8192 });
+
+fastPath.after.each(() => logs.close());
+
+/** Makes changes until one finds the fast path open, and the lane takes it. */
+async function untilFast(tango: Tango): Promise<void> {
+  const { outbox, client } = viewsOf(tango);
+  const counter = await tango.counter('probe');
+  await until('a change takes the fast path', () => {
+    const [wasOpen, disturbed] = [outbox.isOpen, client.counters.disturbedAppends];
+    counter.increaseSync(1);
+    return wasOpen && client.counters.disturbedAppends === disturbed;
+  });
+}
+
+const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
+  'a drop by another thread': async (tango) => {
+    await tango.map('old');
+    await (await logs.attach(tango)).drop('old');
+  },
+  'priority of a thread that has succeeded': async (tango) => {
+    const { precedence } = viewsOf(await logs.attach(tango));
+    precedence.hasLost(4, ANY_STREAM);
+    precedence.hasWon();
+  },
+  'priority of a thread that has left': async (tango) => {
+    const other = await logs.attach(tango);
+    viewsOf(other).precedence.hasLost(4, ANY_STREAM);
+    await other.close();
+  },
+  'a thread that never finishes catching up': async (tango) => {
+    viewsOf(await logs.attach(tango)).precedence.askToCatchUp();
+  },
+  'a request for a checkpoint': async (tango) => {
+    viewsOf(tango).client.memory.views.ask(tango.log.tailSync());
+  },
+  'a checkpoint whose writer has left': async (tango) => {
+    const other = await logs.attach(tango);
+    const { memory, incarnation } = viewsOf(other).client;
+    memory.views.tryTake(Right.CHECKPOINT, incarnation, () => true);
+    memory.views.ask(tango.log.tailSync());
+    await other.close();
+  },
+  'a lost session': async (tango) => {
+    await (await tango.lock('lock')).acquire();
+    const { client, link } = viewsOf(tango);
+    const { views } = client.memory;
+    assert.ok(views.endSession(link.thread, views.beats(link.thread)));
+    const counter = await tango.counter('probe');
+    assert.is(await codeOf(() => counter.increaseSync(1)), 'ERR_SESSION_EXPIRED');
+  },
+  'a full log': async (tango) => {
+    const map = await tango.map('large');
+    const fill = (): void => {
+      for (let key = 0; ; key++) map.setSync(key, new Uint8Array(4000));
+    };
+    assert.is(await codeOf(fill), 'ERR_LOG_FULL');
+    await map.clear();
+  },
+  'a new sequencer': (tango) => tango.log.reconfigure({ sequencer: 'replace' }),
+  'a time without a sequencer': async (tango) => {
+    await tango.log.reconfigure({ sequencer: 'none' });
+    await tango.log.reconfigure({ sequencer: 'replace' });
+  },
+  'a replaced storage unit': (tango) => tango.log.reconfigure({ remove: 1 }),
+};
+
+for (const [cause, bringAbout] of Object.entries(CAUSES)) {
+  fastPath(`after ${cause}`, async () => {
+    const tango = await logs.openWithThreads();
+    await untilFast(tango);
+    await bringAbout(tango);
+    await untilFast(tango);
+  });
+}
+
+fastPath('after a full disk', async () => {
+  const tango = await logs.openKept('later');
+  await untilFast(tango);
+  const { sequencer } = viewsOf(tango).client.memory;
+  sequencer.refuse(DISK_FULL);
+  await until('the journal finds room', () => sequencer.refused() === 0);
+  await untilFast(tango);
+});
+
+fastPath('in a store whose checkpoint has a dropped object', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-fast-'));
+  const options = { directory, logBytes: LOG_BYTES, durability: 'later' } as const;
+  try {
+    const first = await open(options);
+    await first.map('old');
+    await first.drop('old');
+    await first.forget(await first.checkpoint());
+    await first.close();
+
+    const tango = logs.add(await open(options));
+    const other = await logs.attach(tango);
+    await untilFast(tango);
+    await untilFast(other);
+    const map = await other.map('new');
+    await tango.drop('new');
+    assert.is(await codeOf(() => map.setSync(1, 1)), 'ERR_DROPPED', 'later drops are noticed');
+  } finally {
+    await logs.close();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+fastPath.run();

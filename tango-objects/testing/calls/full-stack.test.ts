@@ -1,0 +1,46 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
+
+const fullStack = suite('a full stack');
+const logs = new OpenedLogs();
+
+fullStack.after.each(() => logs.close());
+
+/** So near its end, an append may or may not fit. */
+const FRAMES = 60;
+
+inLongRun(fullStack)(
+  'a call that finds no room on the stack keeps no other from the log',
+  async () => {
+    const tango = await logs.openWithThreads();
+    const other = await logs.attach(tango);
+    const payload = new Uint8Array(20);
+    const append = (): number => tango.log.appendSync(payload, { streams: [5] });
+    for (let i = 0; i < 5000; i++) append();
+    let refused = 0;
+    /** Returns how many calls were below this one. */
+    const recurse = (): number => {
+      let below = 0;
+      try {
+        below = recurse() + 1;
+      } catch {}
+      if (below < FRAMES) {
+        try {
+          append();
+        } catch {
+          refused++;
+        }
+      }
+      return below;
+    };
+    const from = (calls: number): number => (calls === 0 ? recurse() : from(calls - 1));
+    for (let calls = 0; calls < 100; calls++) from(calls % 16);
+    assert.ok(refused > 0);
+    const position = append();
+    assert.ok((await other.log.append(payload)) > position);
+  },
+);
+
+fullStack.run();

@@ -1,0 +1,136 @@
+/**
+ * Each condition that stands against the straight way, in every order of accesses (protocol.md#notices): once
+ * a thread has raised it and found the sequencer's lock free, no further position is granted. CASE= runs
+ * those with it in their name; notice-mutants.ts has the ways to get it wrong.
+ */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
+import { DISK_FULL } from '../../../actors/sequencer.ts';
+import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
+import { OpenGate } from '../../../runtime/log/open-gate.ts';
+import { clientOn } from '../../../runtime/log/thread-client.ts';
+import { Straight, type StraightWorld } from '../../../runtime/objects/changes/fast-path.ts';
+import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpoint-requests.ts';
+import { ANY_STREAM, Precedence } from '../../../runtime/objects/playback/precedence.ts';
+import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
+import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';
+import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
+import { Flight } from '../../../shared-memory/flight.ts';
+import { Quiescence } from '../../../shared-memory/quiescence.ts';
+import { explore } from '../../../shared-memory/testing/interleavings/explorer.ts';
+import type { Program } from '../../../shared-memory/testing/interleavings/machine.ts';
+import { recording } from '../../../shared-memory/testing/interleavings/watched-memory.ts';
+import { hasBeaten } from '../../../shared-memory/view-table.ts';
+import { BareLink } from '../support/bare-link.ts';
+import { chosen } from '../support/chosen-cases.ts';
+
+const notices = chosen(suite('notices interleavings'));
+
+const SIZES = {
+  storageUnits: 1,
+  replicas: 1,
+  actorThreads: 1,
+  attachMax: 1,
+  chunks: 4,
+  epochsMax: 2,
+};
+const WRITER = 1;
+/** An incarnation. */
+const OTHER = 9;
+const MOVED = -1;
+const EPOCH = 1;
+
+/** False: it could not be raised at that moment. */
+type Raise = (memory: LogMemory) => unknown;
+
+const CONDITIONS: Readonly<Record<string, Raise>> = {
+  'a storage unit is sealed': (memory) => {
+    unwatched(() => memory.unit(0)).slots.seal(EPOCH);
+    new Quiescence(memory.threads).begin();
+  },
+  'the sequencer is sealed': ({ sequencer, threads }) => {
+    sequencer.seal(EPOCH);
+    new Quiescence(threads).begin();
+  },
+  'the disk refuses': ({ sequencer }) => sequencer.refuse(DISK_FULL),
+  'the log is closed': ({ threads }) => threads.markClosed(),
+  'an object is dropped': ({ views }) => views.raiseDrops(1),
+  'the session has ended': ({ views }) => {
+    const beats = views.beats(WRITER);
+    return hasBeaten(beats) && views.endSession(WRITER, beats);
+  },
+  'another thread goes first': ({ views }) => views.goFirst(OTHER, ANY_STREAM, () => true),
+  'a checkpoint is asked for': ({ views }) => views.ask(1),
+  // In one step: each of the writer's attempts at the lock would tell two apart.
+  'the log has moved': ({ sequencer }) => sequencer.tryLock(MOVED) && sequencer.isLockedForEver(),
+};
+
+/** For what reads only words that no thread changes: sizes, the projection, incarnations. */
+function unwatched<T>(body: () => T): T {
+  return recording((access) => access.perform(), body);
+}
+
+/** Of a thread that holds something under its session. It has no views, and all the room it needs. */
+function straightOn(buffers: LogBuffers): Straight {
+  const memory = unwatched(() => new LogMemory(buffers));
+  const flight = new Flight(memory.threads, WRITER);
+  const client = unwatched(() =>
+    clientOn({ memory, flight, thread: WRITER, times: DEFAULT_TIMES }),
+  );
+  unwatched(() => client.stagingOf(0));
+  const session = new OwnSession(memory.views, WRITER, client.incarnation);
+  session.hold(session.take());
+  const playback = { position: 0, tryPlayTo: () => true, tryPlayOwn: () => [] };
+  const requests = new CheckpointRequests(client, new EntryLoader(client), true);
+  const compaction = { isBusy: false, checksAgainAt: { bytes: Infinity, appends: Infinity } };
+  return new Straight({
+    client,
+    session,
+    playback,
+    compaction,
+    limit: { isNear: () => false },
+    link: new BareLink(client, WRITER),
+    gate: new OpenGate(memory.threads),
+    directory: { drops: 0 },
+    precedence: new Precedence(client, playback),
+    compactSoon: () => (compaction.isBusy ||= requests.isDue),
+  } as unknown as StraightWorld);
+}
+
+/** Adds to `tails` those at which the writer was stopped. */
+function against(raise: Raise, tails: Set<number>): Program {
+  const { buffers, memory: after } = smallLog(SIZES);
+  after.threads.claim(WRITER, WRITER + 1);
+  return {
+    threads: {
+      writer: () => {
+        const straight = straightOn(buffers);
+        // The first change looks at everything, the second at the notices alone.
+        for (const number of [1, 2])
+          if (straight.isFree()) straight.append(number, [], [], 0, false);
+      },
+      other: () => {
+        const memory = unwatched(() => new LogMemory(buffers));
+        const { sequencer } = memory;
+        return raise(memory) === false || sequencer.lockOwner() > 0 ? undefined : sequencer.tail();
+      },
+    },
+    atEnd(glance) {
+      const tail = glance.thread('other').outcome as number | undefined;
+      if (tail === undefined) return;
+      assert.is(after.sequencer.tail(), tail, 'a change has slipped past');
+      tails.add(tail);
+    },
+  };
+}
+
+for (const [what, raise] of Object.entries(CONDITIONS)) {
+  notices(`no change takes the straight way once ${what}`, () => {
+    const tails = new Set<number>();
+    explore(what, () => against(raise, tails), { kills: 1 });
+    assert.equal([...tails].sort(), [0, 1, 2], 'before, between and after the changes');
+  });
+}
+
+notices.run();

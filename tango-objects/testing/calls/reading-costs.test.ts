@@ -1,0 +1,198 @@
+/** What it takes to read something follows from what is read, and not from what lies beside it. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
+import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import type { Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
+
+const costs = suite('costs of reading');
+const logs = new OpenedLogs({ logBytes: 2 ** 25, compaction: false, link: 'direct' });
+
+costs.after.each(() => logs.close());
+
+/** How many bytes of entries are copied while `body` runs. */
+async function bytesCopied(body: () => unknown): Promise<number> {
+  const { load } = PayloadCopy.prototype;
+  let bytes = 0;
+  PayloadCopy.prototype.load = function (...args) {
+    const isLoaded = load.apply(this, args);
+    bytes += this.payload.length;
+    return isLoaded;
+  };
+  try {
+    await body();
+  } finally {
+    PayloadCopy.prototype.load = load;
+  }
+  return bytes;
+}
+
+const COUNT = 5000;
+const VALUE = 'x'.repeat(50);
+/** Less than a stretch between two signposts for each value, and the one before. */
+const A_VALUE_MAX = 4200;
+
+const WRITERS: readonly (readonly [string, (tango: Tango, set: (i: number) => void) => void])[] = [
+  [
+    'one transaction',
+    (tango, set) => {
+      tango.transactSync(() => {
+        for (let i = 0; i < COUNT; i++) set(i);
+      });
+    },
+  ],
+  [
+    'one turn',
+    (_tango, set) => {
+      for (let i = 0; i < COUNT; i++) set(i);
+    },
+  ],
+];
+
+for (const [how, write] of WRITERS) {
+  for (const entryBytesMax of someOf([2 ** 16, 2 ** 20], 1)) {
+    costs(`a value in the log is read without the others of ${how}, ${entryBytesMax}`, async () => {
+      const tango = await logs.open({ entryBytesMax });
+      const map = await tango.map<number, string>('m', { values: 'log' });
+      const ledgers = await tango.ledgers('l');
+      const ledger = ledgers.createSync();
+      const promises: Promise<unknown>[] = [];
+      write(tango, (i) => promises.push(map.set(i, `${VALUE}${i}`)));
+      write(tango, (i) => promises.push(ledgers.append(ledger, Buffer.from(`${i}`))));
+      await Promise.all(promises);
+      assert.is(map.size, COUNT);
+      // The first one finds out where the others are, once for each entry or transaction.
+      const reads = Array.from({ length: 50 }, (_, i) => (i * 997) % COUNT);
+      const readAll = (): void => {
+        for (const i of reads) {
+          assert.is(map.get(i), `${VALUE}${i}`);
+          assert.is(String(ledgers.read(ledger, i, i + 1)[0]), `${i}`);
+        }
+      };
+      readAll();
+      const bytes = await bytesCopied(readAll);
+      assert.ok(bytes > 0 && bytes <= 2 * reads.length * A_VALUE_MAX, `copied: ${bytes}`);
+    });
+  }
+}
+
+inLongRun(costs)(
+  'a thread that moves the values of a transaction reads each of them by itself',
+  async () => {
+    const tango = await logs.open();
+    const map = await tango.map<number, string>('m', { values: 'log' });
+    tango.transactSync(() => {
+      for (let i = 0; i < COUNT; i++) map.setSync(i, VALUE);
+    });
+    const before = tango.log.tailSync();
+    const bytes = await bytesCopied(async () => tango.forget(await tango.checkpoint()));
+    assert.is(tango.log.readSync(before - 1).kind, 'trimmed');
+    assert.ok(bytes > 0 && bytes <= 2 * COUNT * A_VALUE_MAX, `copied: ${bytes}`);
+    assert.is(map.get(COUNT - 1), VALUE);
+  },
+);
+
+/** How often the event loop has a turn while `body` runs. */
+async function turnsDuring(body: () => Promise<void>): Promise<number> {
+  let turns = 0;
+  let isOver = false;
+  const count = (): void => {
+    turns++;
+    if (!isOver) setImmediate(count);
+  };
+  setImmediate(count);
+  await body();
+  isOver = true;
+  return turns;
+}
+
+/** Longer than the event loop has to wait. */
+function work(): void {
+  const endMs = performance.now() + 3;
+  while (performance.now() < endMs);
+}
+
+inLongRun(costs)('an iteration over history gives the event loop its turns', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<number, number>('m');
+  const stream = 7;
+  for (let i = 0; i < 20; i++) {
+    map.setSync(i, i);
+    tango.log.appendSync(Buffer.from('a'), { streams: [stream] });
+  }
+  // All changes of one entry.
+  await Promise.all(Array.from({ length: 20 }, (_, i) => map.set(i, -i)));
+  const iterations = {
+    entries: () => tango.log.entries(),
+    'entries of a stream': () => tango.log.entries({ streams: [stream] }),
+    changes: () => tango.changes({ from: 0, to: tango.log.tailSync() }),
+    'changes of one entry': () =>
+      tango.changes({ from: tango.log.tailSync() - 1, to: tango.log.tailSync() }),
+  };
+  for (const [what, iterate] of Object.entries(iterations)) {
+    let steps = 0;
+    const turns = await turnsDuring(async () => {
+      for await (const _ of iterate()) {
+        work();
+        steps++;
+      }
+    });
+    assert.ok(steps >= 20 && turns >= steps - 1, `${what}: ${steps} steps, ${turns} turns`);
+  }
+});
+
+inLongRun(costs)('an iteration over the short entries of a ledger does, too', async () => {
+  const ledgers = await (await logs.open()).ledgers('l');
+  const ledger = ledgers.createSync();
+  const all = Array.from({ length: COUNT }, () => ledgers.append(ledger, new Uint8Array(0)));
+  await Promise.all(all);
+  let count = 0;
+  const turns = await turnsDuring(async () => {
+    for await (const _ of ledgers.entries(ledger)) count++;
+  });
+  assert.ok(count === COUNT && turns >= COUNT / 500, `${count} entries, ${turns} turns`);
+});
+
+costs('a reader of one entry after each sync copies no list of the others', async () => {
+  const tango = await logs.open({ logBytes: 2 ** 22 });
+  const count = 2000;
+  for (let i = 0; i < count; i++) tango.log.appendSync(Buffer.from([i]), { streams: [7] });
+  const cursor = tango.log.stream(7);
+  const { slice } = Array.prototype;
+  let copied = 0;
+  // biome-ignore lint/suspicious/noExplicitAny: as it is declared.
+  Array.prototype.slice = function (this: any[], ...args) {
+    const part = slice.apply(this, args);
+    copied += part.length;
+    return part;
+  };
+  try {
+    for (let i = 0; i < count; i++) {
+      cursor.syncSync();
+      assert.is(cursor.readnextSync()?.payload[0], i % 256);
+    }
+  } finally {
+    Array.prototype.slice = slice;
+  }
+  assert.is(cursor.syncSync(), -1);
+  assert.ok(copied < 20 * count, `copied: ${copied}`);
+});
+
+costs('the place for an entry is as large as the entries are', async () => {
+  const tango = await logs.open({ entryBytesMax: 2 ** 20 });
+  const cursor = tango.log.stream(7);
+  const sizes: number[] = [];
+  for (const bytes of [10, 100_000, 10]) {
+    tango.log.appendSync(new Uint8Array(bytes).fill(bytes), { streams: [7] });
+    cursor.syncSync();
+    const played = cursor.playSync(({ payload }) => {
+      assert.equal(payload, new Uint8Array(bytes).fill(bytes));
+      sizes.push(payload.buffer.byteLength);
+    });
+    assert.is(played, 1);
+  }
+  assert.ok(sizes[0] < 10_000 && sizes[1] < 300_000 && sizes[2] < 10_000, `${sizes}`);
+});
+
+costs.run();

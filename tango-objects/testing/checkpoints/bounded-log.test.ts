@@ -1,0 +1,428 @@
+/**
+ * State in a bounded log: what fits runs for ever, what does not is refused at once, with the
+ * sizes, and what makes it smaller always goes through.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import type { LinkKind } from '../../../runtime/log/client-options.ts';
+import { LogSpace } from '../../../runtime/log/log-space.ts';
+import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
+import { Follower } from '../../../runtime/objects/playback/follower.ts';
+import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
+import { Right } from '../../../shared-memory/view-table.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+
+const bounded = chosen(suite('bounded log'));
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const logs = new OpenedLogs();
+
+bounded.after.each(() => logs.close());
+
+type Values = TangoMap<number, Uint8Array>;
+
+/** Of so many values, under so many keys, how many were refused: all of them for lack of room. */
+async function refused(map: Values, count: number, keys: number, bytes: number): Promise<number> {
+  let refusals = 0;
+  for (let i = 0; i < count; i++) {
+    try {
+      await map.set(i % keys, new Uint8Array(bytes).fill(i));
+    } catch (error) {
+      checkFull(error);
+      refusals++;
+    }
+  }
+  return refusals;
+}
+
+function checkFull(error: unknown): void {
+  assert.instance(error, TangoError);
+  assert.is((error as TangoError).code, 'ERR_LOG_FULL');
+  assert.match((error as TangoError).message, /needed=\d+, free=\d+/);
+}
+
+/** What was refused has changed nothing, and the log goes on as if it had not been asked. */
+async function goesOn(tango: Tango, map: Values): Promise<void> {
+  const other = await logs.attach(tango);
+  const same: Values = await other.map('m');
+  assert.equal([...same.keys()], [...map.keys()]);
+  for (const [key, value] of map) assert.ok(isSame(same.get(key), value));
+  await map.clear();
+  await map.set(-1, new Uint8Array(100));
+  assert.is(await codeOf(() => tango.checkpoint()), 'none');
+  await map.set(-2, new Uint8Array(100));
+  assert.is(same.size, 2);
+}
+
+function isSame(one: Uint8Array | undefined, other: Uint8Array): boolean {
+  return one !== undefined && Buffer.compare(one, other) === 0;
+}
+
+interface Shape {
+  readonly logBytes: number;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly entryBytesMax?: number;
+}
+
+/** Each more than the log holds. */
+const BEARABLE: readonly Shape[] = [
+  { logBytes: 8 * MIB, keys: 1, bytes: 1e6 },
+  { logBytes: 8 * MIB, keys: 1, bytes: 2_300_000 },
+  { logBytes: 8 * MIB, keys: 20, bytes: 1e5 },
+  { logBytes: 8 * MIB, keys: 45, bytes: 60_000 },
+  { logBytes: MIB, keys: 1, bytes: 1e5 },
+  { logBytes: MIB, keys: 1, bytes: 180_000 },
+  { logBytes: MIB, keys: 1, bytes: 300_000, entryBytesMax: 4096 },
+  { logBytes: MIB, keys: 40, bytes: 9_000, entryBytesMax: 4096 },
+  { logBytes: 256 * KIB, keys: 1, bytes: 60_000, entryBytesMax: 4096 },
+  // What names the parts of a checkpoint does not fit an entry, nor does what names the parts of that.
+  { logBytes: 256 * KIB, keys: 60, bytes: 60, entryBytesMax: 64 },
+];
+
+const TOO_MUCH: readonly Shape[] = [
+  { logBytes: 8 * MIB, keys: 1, bytes: 4e6 },
+  { logBytes: 8 * MIB, keys: 50, bytes: 1e5 },
+  { logBytes: 8 * MIB, keys: 1, bytes: 9e6 },
+  { logBytes: MIB, keys: 1, bytes: 5e5 },
+  { logBytes: MIB, keys: 8, bytes: 1e5 },
+  { logBytes: 256 * KIB, keys: 200, bytes: 2_000, entryBytesMax: 4096 },
+];
+
+function named({ logBytes, keys, bytes }: Shape): string {
+  return `${keys} times ${bytes} bytes in a log of ${logBytes}`;
+}
+
+/** Where every step waits for another thread, not all of them; in a short run a few in small logs. */
+function chosenFor(link: LinkKind, shapes: readonly Shape[]): readonly Shape[] {
+  if (!IS_LONG)
+    return someOf(
+      shapes.filter(({ logBytes }) => logBytes <= MIB),
+      2,
+    );
+  return link === 'direct' ? shapes : shapes.filter((_, i) => i % 3 === 0);
+}
+
+for (const link of LINKS) {
+  for (const { keys, bytes, ...options } of chosenFor(link, BEARABLE)) {
+    bounded(`${named({ keys, bytes, ...options })} runs for ever, ${link}`, async () => {
+      const tango = await logs.open({ ...options, link });
+      const map: Values = await tango.map('m');
+      const count = Math.ceil((1.3 * options.logBytes) / bytes);
+      assert.is(await refused(map, count, keys, bytes), 0);
+      assert.is(map.size, Math.min(keys, count));
+      await goesOn(tango, map);
+    });
+  }
+  for (const { keys, bytes, ...options } of chosenFor(link, TOO_MUCH)) {
+    bounded(`${named({ keys, bytes, ...options })} are refused, ${link}`, async () => {
+      const tango = await logs.open({ ...options, link });
+      const map: Values = await tango.map('m');
+      assert.ok((await refused(map, keys + 3, keys, bytes)) > 0);
+      await goesOn(tango, map);
+    });
+  }
+}
+
+for (const link of LINKS) {
+  bounded(`values are deleted one by one where there is no room for more, ${link}`, async () => {
+    const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
+    const map: Values = await tango.map('m');
+    assert.ok((await refused(map, 200, 200, 3000)) > 0);
+    const held = map.size;
+    assert.ok(held * 3000 > 0.35 * MIB, `${held} values`);
+    for (const key of map.keys()) assert.is(await map.delete(key), true);
+    assert.is(map.size, 0);
+    assert.is(await refused(map, held - 5, 200, 3000), 0, 'and as many again');
+  });
+}
+
+bounded('changes of one turn that are too much are refused, not those before', async () => {
+  const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
+  const map: Values = await tango.map('m');
+  const changes = Array.from({ length: 200 }, (_, i) => map.set(i, new Uint8Array(4000)));
+  const outcomes = await Promise.allSettled(changes);
+  const done = outcomes.filter(({ status }) => status === 'fulfilled').length;
+  for (const outcome of outcomes) if (outcome.status === 'rejected') checkFull(outcome.reason);
+  assert.ok(done < 200);
+  assert.is(map.size, done);
+  await goesOn(tango, map);
+});
+
+inLongRun(bounded)(
+  'changes that were made while a checkpoint was written leave room for the next one',
+  async () => {
+    const cases = [
+      [2 * MIB, 300],
+      [2 * MIB, 60],
+      [4 * MIB, 300],
+    ];
+    for (const [logBytes, bytes] of someOf(cases, 1)) {
+      const tango = await logs.open({ logBytes, entryBytesMax: 4096, link: 'direct' });
+      const map: Values = await tango.map('m');
+      const value = new Uint8Array(bytes);
+      for (let key = 0, isFull = false; !isFull; key += 200) {
+        const changes = Array.from({ length: 200 }, (_, i) => map.set(key + i, value));
+        const outcomes = await Promise.allSettled(changes);
+        isFull = outcomes.some(({ status }) => status === 'rejected');
+      }
+      assert.is(await codeOf(() => tango.checkpoint()), 'none', `${bytes} bytes, ${logBytes}`);
+    }
+  },
+);
+
+inLongRun(bounded)('the largest value that there is is put into the log again', async () => {
+  const tango = await logs.open({ logBytes: 2 * MIB, entryBytesMax: 1024, link: 'direct' });
+  const map = await tango.map<number, Uint8Array>('m', { values: 'log' });
+  let bytes = 125_000;
+  while ((await codeOf(() => map.set(0, new Uint8Array(bytes)))) !== 'none') bytes--;
+  await map.set(0, new Uint8Array(bytes).fill(7));
+  for (let i = 0; i < 3000; i++) await map.set(1 + (i % 10), new Uint8Array(900));
+  assert.equal(map.get(0), new Uint8Array(bytes).fill(7));
+});
+
+inLongRun(bounded)('two threads write large values at once', async () => {
+  const tango = await logs.open({ logBytes: 8 * MIB, link: LINKS.at(-1) });
+  const other = await logs.attach(tango);
+  const map: Values = await tango.map('m');
+  const same: Values = await other.map('m');
+  const refusals = await Promise.all([
+    refused(map, 8, 1, 1e6),
+    refused(same, 8, 1, 1e6),
+    refused(map, 8, 1, 5e4),
+  ]);
+  assert.equal(refusals, [0, 0, 0]);
+  await goesOn(tango, map);
+});
+
+for (const link of LINKS) {
+  inLongRun(bounded)(
+    `several threads write and join while states fill 0.45 of the log, ${link}`,
+    async () => {
+      const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
+      const map: Values = await tango.map('m');
+      const keys = Math.floor((0.45 * MIB) / 1040);
+      assert.is(await refused(map, keys, keys, 1000), 0);
+      const writers = [tango, await logs.attach(tango), await logs.attach(tango)];
+      for (let round = 0; round < (IS_LONG ? 40 : 4); round++) {
+        const changes = writers.map(async (writer, i) => {
+          const own: Values = await writer.map('m');
+          const key = (i * 97 + round * 31) % keys;
+          await writer.transact(() => own.setSync(key, own.get(key) as Uint8Array));
+          return refused(own, 60, keys, 1000);
+        });
+        assert.equal(await Promise.all(changes), [0, 0, 0]);
+        const joining = await logs.attach(tango);
+        assert.is((await joining.map('m')).size, keys);
+        await joining.close();
+      }
+      assert.ok(tango.stats().log.units[0].watermark > 0, 'the log was trimmed');
+    },
+  );
+}
+
+bounded('there is one warning, before anything is refused', async () => {
+  const codes: unknown[] = [];
+  const noted = (warning: Error): number => codes.push((warning as NodeJS.ErrnoException).code);
+  process.on('warning', noted);
+  try {
+    const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
+    const map: Values = await tango.map('m');
+    while ((await codeOf(() => map.set(map.size, new Uint8Array(1000)))) === 'none');
+    assert.equal(codes, ['TANGO_NEARLY_FULL']);
+    const { bytes, bytesMax } = tango.stats().states;
+    assert.ok(bytes > 0.8 * bytesMax && bytesMax === Math.floor(0.45 * MIB), `${bytes} bytes`);
+    await refused(map, 5, 1000, 1000);
+    assert.is(codes.length, 1);
+  } finally {
+    process.off('warning', noted);
+  }
+});
+
+inLongRun(bounded)('a log that is too full for a checkpoint makes room by itself', async () => {
+  const full = async (tango: Tango): Promise<Values> => {
+    const map: Values = await tango.map('m');
+    assert.is(await refused(map, 400, 400, 1000), 0);
+    while ((await codeOf(() => tango.log.append(new Uint8Array(4096)))) === 'none');
+    return map;
+  };
+  const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: LINKS.at(-1) });
+  const map = await full(tango);
+  assert.is(await refused(map, 100, 400, 1000), 0);
+  await goesOn(tango, map);
+  // As an earlier version may have left it.
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
+  try {
+    const kept = { directory, durability: 'later' } as const;
+    const before = await logs.openWithThreads({ ...kept, logBytes: MIB, entryBytesMax: 4096 });
+    await full(before);
+    await before.close();
+    const after = await logs.openWithThreads(kept);
+    const same: Values = await after.map('m');
+    assert.is(await refused(same, 100, 400, 1000), 0);
+    assert.is(same.size, 400);
+    await after.close();
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+bounded('a checkpoint that is asked for finds room, as often as it is asked for', async () => {
+  for (const link of LINKS) {
+    const tango = await logs.open({ logBytes: MIB, link });
+    const map: Values = await tango.map('m');
+    await map.set(0, new Uint8Array(1e5));
+    for (let i = 0; i < 20; i++) {
+      assert.is(await codeOf(() => tango.checkpoint()), 'none', `${link}, number ${i}`);
+      await map.set(i % 2, new Uint8Array(1e5));
+    }
+  }
+});
+
+bounded('without compaction what does not fit is refused before any of it is there', async () => {
+  const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
+  const map: Values = await tango.map('m');
+  const tail = tango.log.tailSync();
+  try {
+    await map.set(0, new Uint8Array(1.5e6));
+    assert.unreachable();
+  } catch (error) {
+    checkFull(error);
+  }
+  assert.is(tango.log.tailSync(), tail);
+});
+
+/** Its state is much larger than what made it. */
+class Swelling extends TangoObject<number> {
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.query(() => this.#bytes);
+  }
+
+  grow(bytes: number): Promise<void> {
+    return this.update(bytes);
+  }
+
+  protected apply(bytes: number): void {
+    this.#bytes = bytes;
+  }
+
+  protected checkpoint(): unknown {
+    return new Uint8Array(this.#bytes);
+  }
+
+  protected restore(state: unknown): void {
+    this.#bytes = (state as Uint8Array).length;
+  }
+}
+
+inLongRun(bounded)('a state beyond the limit can be checkpointed, and made smaller', async () => {
+  const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
+  const swelling = await tango.object(Swelling, 's');
+  const map: Values = await tango.map('m');
+  await swelling.grow(2 * MIB);
+  assert.ok((await refused(map, 350, 5, 3000)) > 0);
+  assert.is(await codeOf(() => tango.checkpoint()), 'none');
+  assert.is(await codeOf(() => swelling.grow(3 * MIB)), 'ERR_LOG_FULL');
+  assert.is(swelling.bytes, 2 * MIB);
+  await swelling.grow(0);
+  assert.is(await refused(map, 500, 5, 3000), 0);
+  await goesOn(tango, map);
+});
+
+bounded('refuses an object for which the next checkpoint would have no room', async () => {
+  const tango = await logs.open({ logBytes: MIB / 4, entryBytesMax: 4096, link: 'direct' });
+  let objects = 0;
+  const create = () => tango.counter(`counter ${objects}`);
+  while (objects < 1000 && (await codeOf(create)) === 'none') objects++;
+  assert.is(await codeOf(create), 'ERR_LOG_FULL');
+  await tango.checkpoint();
+  await tango.drop('counter 0');
+  await create();
+});
+
+inLongRun(bounded)(
+  'goes on for ever with several writers, and rarely looks at how much room there is',
+  async () => {
+    const one = await logs.open({ logBytes: 4 * MIB, link: 'direct' });
+    const other = await logs.attach(one);
+    const maps = [await one.map<number, number>('a'), await other.map<number, number>('b')];
+    const { free } = LogSpace.prototype;
+    let looks = 0;
+    LogSpace.prototype.free = function (...args) {
+      looks++;
+      return free.apply(this, args);
+    };
+    try {
+      for (let i = 0; i < 60_000; i++) await maps[i % 2].set(i % 10, i);
+    } finally {
+      LogSpace.prototype.free = free;
+    }
+    assert.ok(one.stats().log.units[0].watermark > 30_000, 'the log is trimmed again and again');
+    assert.ok(looks < 15_000, `looks at the room: ${looks}`);
+  },
+);
+
+inLongRun(bounded)(
+  'a checkpoint that a blocking call has begun ends although no other call follows',
+  async () => {
+    const { begin } = Follower.prototype;
+    // Reading what others write would help it on.
+    Follower.prototype.begin = () => {};
+    try {
+      const tango = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
+      const [map, counter] = [await tango.map<number, string>('m'), await tango.counter('c')];
+      for (let i = 0; i < 20_000; i++) map.setSync(i, 'x'.repeat(100));
+      await tango.checkpoint();
+      const { views } = new LogMemory(tango.handle.buffers);
+      while (views.owner(Right.CHECKPOINT) === 0) counter.increaseSync();
+      await until('the checkpoint ends', () => views.owner(Right.CHECKPOINT) === 0);
+    } finally {
+      Follower.prototype.begin = begin;
+    }
+  },
+);
+
+inLongRun(bounded)(
+  'while a snapshot keeps the log from being trimmed, no checkpoint is attempted',
+  async () => {
+    const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
+    const other = await logs.attach(one);
+    const [map, counter] = [await one.map<number, string>('m'), await other.counter('c')];
+    const { tryWrite } = Checkpointer.prototype;
+    let tries = 0;
+    Checkpointer.prototype.tryWrite = function (...args) {
+      tries++;
+      return tryWrite.apply(this, args);
+    };
+    const freePart = (): number => {
+      const { chunks, freeChunks } = one.stats().log.units[0];
+      return freeChunks / chunks;
+    };
+    try {
+      other.transactSync(() => {
+        assert.is(counter.value, 0);
+        for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
+      });
+    } finally {
+      Checkpointer.prototype.tryWrite = tryWrite;
+    }
+    assert.is(tries, 0);
+    for (let i = 0; i < 1000; i++) await map.set(i % 10, 'x'.repeat(200));
+    await until('a checkpoint', () => one.stats().all.checkpoints > 0);
+  },
+);
+
+bounded.run();

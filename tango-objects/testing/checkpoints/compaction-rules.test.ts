@@ -1,0 +1,68 @@
+/** The limit on data and the trim rule, one rule in each case. commit-mutants.ts breaks them. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const rules = chosen(suite('compaction rules'));
+
+const LOG_BYTES = 256 * 1024;
+const VALUE_BYTES = 2000;
+const logs = new OpenedLogs({ logBytes: LOG_BYTES, entryBytesMax: 4096, link: 'direct' });
+
+rules.after.each(() => logs.close());
+
+/** Adds values to a map until one is refused. */
+async function filledMap() {
+  const map = await (await logs.open()).map<number, Uint8Array>('m');
+  for (let key = 0; key < LOG_BYTES / VALUE_BYTES; key++) {
+    const code = await codeOf(() => map.set(key, new Uint8Array(VALUE_BYTES)));
+    if (code === 'none') continue;
+    assert.is(code, 'ERR_LOG_FULL');
+    break;
+  }
+  return map;
+}
+
+/** Overwrites one value until `bytes` are written; returns the position before the first change. */
+async function overwrite(tango: Tango, bytes: number): Promise<number> {
+  const register = await tango.register('r');
+  const start = tango.log.tailSync();
+  for (let i = 0; i < bytes / VALUE_BYTES; i++) await register.set(new Uint8Array(VALUE_BYTES));
+  return start;
+}
+
+function isTrimmed(tango: Tango, position: number): boolean {
+  return tango.log.readSync(position).kind === 'trimmed';
+}
+
+rules('the data may take 45 % of logBytes', async () => {
+  const share = ((await filledMap()).size * VALUE_BYTES) / LOG_BYTES;
+  assert.ok(share > 0.42 && share <= 0.46, `share=${share}`);
+});
+
+rules('at the limit, overwrites and deletions are accepted', async () => {
+  const map = await filledMap();
+  await map.set(0, new Uint8Array(VALUE_BYTES).fill(1));
+  assert.is(await map.delete(1), true);
+});
+
+rules('a trim leaves historyBytes of changes', async () => {
+  const historyBytes = LOG_BYTES / 4;
+  const tango = await logs.open({ historyBytes });
+  const old = await overwrite(tango, historyBytes);
+  const recent = await overwrite(tango, historyBytes - 2 * VALUE_BYTES);
+  assert.ok(isTrimmed(tango, old));
+  assert.not(isTrimmed(tango, recent));
+});
+
+rules('the history gives way to the limit', async () => {
+  const tango = await logs.open({ historyBytes: Infinity });
+  const start = await overwrite(tango, LOG_BYTES / 4);
+  assert.not(isTrimmed(tango, start));
+  await overwrite(tango, 2 * LOG_BYTES);
+  assert.ok(isTrimmed(tango, start));
+});
+
+rules.run();

@@ -1,0 +1,302 @@
+/**
+ * What a thread does with what others write: nothing if it does not have the object open, and otherwise in
+ * the background, so that no read, and no thread that joins, has to play much.
+ */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { Follower } from '../../../runtime/objects/playback/follower.ts';
+import { EntryReader } from '../../../shared-memory/entry-reader.ts';
+import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
+import { Right, ViewTable } from '../../../shared-memory/view-table.ts';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const MIB = 2 ** 20;
+const ENTRIES = 500;
+const MANY = 20_000;
+/** What a thread that joins has to play at most. */
+const PLAYED_MAX = 8192;
+const ROUNDS_MAX = 20;
+
+const following = chosen(suite('following'));
+const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
+
+following.after.each(() => logs.close());
+
+/** How often an entry of the log is looked at while `body` runs. */
+async function looks(body: () => unknown): Promise<number> {
+  const { find } = EntryReader.prototype;
+  let count = 0;
+  EntryReader.prototype.find = function (...args) {
+    count++;
+    return find.apply(this, args);
+  };
+  try {
+    await body();
+  } finally {
+    EntryReader.prototype.find = find;
+  }
+  return count;
+}
+
+/** How often a thread gives states to another one while `body` runs. */
+async function statesGiven(body: () => unknown): Promise<number> {
+  const { offer } = ViewTable.prototype;
+  let given = 0;
+  ViewTable.prototype.offer = function (thread, mark, position) {
+    if (position >= 0) given++;
+    offer.call(this, thread, mark, position);
+  };
+  try {
+    await body();
+  } finally {
+    ViewTable.prototype.offer = offer;
+  }
+  return given;
+}
+
+/** How often a checkpoint is begun while `body` runs. */
+async function checkpointsOf(body: () => unknown): Promise<number> {
+  const { tryTake } = ViewTable.prototype;
+  let taken = 0;
+  ViewTable.prototype.tryTake = function (right, ...rest) {
+    const isTaken = tryTake.call(this, right, ...rest);
+    if (isTaken && right === Right.CHECKPOINT) taken++;
+    return isTaken;
+  };
+  try {
+    await body();
+  } finally {
+    ViewTable.prototype.tryTake = tryTake;
+  }
+  return taken;
+}
+
+async function two(): Promise<[Tango, Tango]> {
+  const one = await logs.open();
+  return [one, await logs.attach(one)];
+}
+
+following('entries of objects that are not open here are not looked at', async () => {
+  const [one, other] = await two();
+  const [own, foreign] = [await one.map('own'), await other.map('foreign')];
+  own.setSync('x', 0);
+  const seen = await looks(() => {
+    for (let i = 0; i < ENTRIES; i++) {
+      foreign.setSync('x', i);
+      one.transactSync(() => own.setSync('x', (own.get('x') as number) + 1));
+    }
+  });
+  assert.is(own.get('x'), ENTRIES);
+  // Each thread looks at what creating the other's object has put into the directory.
+  assert.ok(seen < 10, `entries that were looked at: ${seen}`);
+});
+
+following('a thread that only writes stays at the end of the log', async () => {
+  const [one, other] = await two();
+  const [map, same] = [await one.map('m'), await other.map('m')];
+  for (let i = 0; i < ENTRIES; i++) {
+    same.setSync('x', i);
+    map.setSync('y', i);
+    if (i === ENTRIES / 2) await other.checkpoint();
+  }
+  assert.is(one.stats().views.position, one.log.tailSync());
+  assert.is(await looks(() => map.get('x')), 0);
+});
+
+following('a thread that does nothing is not left far behind', async () => {
+  let position = 0;
+  const client = { tail: () => 2 ** 20 };
+  const sync = async (): Promise<void> => {
+    position = client.tail();
+  };
+  const views = {
+    isOpening: false,
+    sync,
+    tend: () => {},
+    get position() {
+      return position;
+    },
+  };
+  const follower = new Follower(client, views);
+  follower.begin();
+  await until('the views follow', () => position > 0);
+  follower.end();
+});
+
+inLongRun(following)(
+  'the writer of a checkpoint gets the states of what others write',
+  async () => {
+    const [one, other] = await two();
+    const [own, foreign] = [await one.map('own'), await other.map('foreign')];
+    const count = 3 * MANY;
+    const given = await statesGiven(async () => {
+      // Each key for a while, and not again: an old state would lack the later ones.
+      for (let i = 0; i < count; i++) {
+        await Promise.all([own.set(i >> 6, i), foreign.set(i >> 6, i)]);
+        if (i % MANY === MANY - 1) await one.checkpoint();
+      }
+    });
+    assert.ok(given > 0, `states given: ${given}`);
+    const third = await logs.attach(one);
+    const last = count - 1;
+    const expected = Array.from({ length: 1 + (last >> 6) }, (_, key) => [
+      key,
+      Math.min(last, 64 * key + 63),
+    ]);
+    for (const name of ['own', 'foreign']) assert.equal([...(await third.map(name))], expected);
+  },
+);
+
+following('one thread gives a state, whichever has changed the object before', async () => {
+  const one = await logs.open();
+  const others = await Promise.all([1, 2, 3].map(() => logs.attach(one)));
+  const maps = await Promise.all(others.map((other) => other.map('m')));
+  for (const map of maps) map.setSync('x', 0);
+  for (let i = 0; i < MANY; i++) maps[0].setSync('x', i);
+  await others[0].checkpoint();
+  // Two of them go on from there, and pass over what the first one has written.
+  for (const other of others) await other.sync();
+  const given = await statesGiven(async () => {
+    let isOver = false;
+    const checkpoint = one.checkpoint().then(() => {
+      isOver = true;
+    });
+    while (!isOver) for (const other of others) await other.sync();
+    await checkpoint;
+  });
+  // None, if a busy machine has no time for that.
+  assert.ok(given <= 1, `states given: ${given}`);
+});
+
+following('a thread that has closed the log writes no checkpoint for others', async () => {
+  const [one, other] = await two();
+  const map = await other.map('m');
+  await other.close();
+  new LogMemory(one.handle.buffers).views.ask(2 ** 40);
+  const taken = await checkpointsOf(async () => {
+    assert.is(await codeOf(() => map.setSync('x', 1)), 'ERR_CLOSED');
+  });
+  assert.is(taken, 0);
+});
+
+inLongRun(following)(
+  'after much that was written, a thread on disk leaves little to play',
+  async () => {
+    const one = await logs.openKept('later');
+    const other = await logs.attach(one);
+    const [map, same] = [await one.map('m'), await other.map('m')];
+    for (let i = 0; i < MANY; i++) same.setSync('x', i);
+    await until('a checkpoint', () => other.stats().all.checkpoints > 0);
+    assert.ok((await looks(() => map.get('x'))) < PLAYED_MAX, 'the first read of another thread');
+    assert.is(map.get('x'), MANY - 1);
+    const third = await logs.attach(one);
+    assert.ok((await looks(() => third.map('m'))) < PLAYED_MAX, 'a thread that joins');
+    assert.is((await third.map('m')).get('x'), MANY - 1);
+  },
+);
+
+following('threads that join while another one writes share a checkpoint', async () => {
+  const one = await logs.open({ logBytes: 64 * MIB });
+  const map = await one.map('m');
+  let written = 0;
+  // Each key once: a change that is missing stays missing.
+  const write = (): Promise<unknown> => map.set(written, written++);
+  let isShared = false;
+  // On a busy machine an answer may take longer than a thread waits.
+  for (let round = 1; !isShared; round++) {
+    for (let i = 0; i < MANY; i++) map.setSync('x', i);
+    const others = await Promise.all([1, 2, 3, 4].map(() => logs.attach(one)));
+    let taken = 0;
+    const seen = await looks(async () => {
+      taken = await checkpointsOf(async () => {
+        let opened = 0;
+        for (const other of others) other.map('m').then(() => opened++);
+        while (opened < others.length) await write();
+      });
+    });
+    for (const other of others) assert.equal([...(await other.map('m'))], [...map]);
+    isShared = taken > 0 && taken < others.length && seen < PLAYED_MAX;
+    assert.ok(isShared || round < ROUNDS_MAX, `checkpoints ${taken}, entries looked at ${seen}`);
+    await Promise.all(others.map((other) => other.close()));
+  }
+});
+
+following('a thread that never rests shows what it does', async () => {
+  const [one, other] = await two();
+  const [map, same] = [await one.map('m'), await other.map('m')];
+  const isShown = (before: number): boolean => other.stats().all.appends > before + 2 * ENTRIES;
+  const start = other.stats().all.appends;
+  for (let i = 0; i < MANY / 4; i++) one.transactSync(() => map.setSync('x', i));
+  assert.ok(isShown(start), 'blocking calls');
+  const middle = other.stats().all.appends;
+  for (let i = 0; i < MANY / 4; i++) await map.set('y', i);
+  assert.ok(isShown(middle), 'awaited ones');
+  assert.is(same.get('y'), MANY / 4 - 1);
+});
+
+/** Many times the longest rest between two looks. */
+const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
+
+for (const where of ['in memory', 'on disk']) {
+  following(
+    `${where}, a checkpoint is written after 4 MiB of changes, and not before`,
+    async () => {
+      const options = { logBytes: Infinity, entryBytesMax: 2 ** 16 };
+      const one = await (where === 'on disk'
+        ? logs.openKept('later', options)
+        : logs.openWithThreads({ ...options, directory: undefined, durability: undefined }));
+      const map = await one.map('m');
+      const setting = (mebibytes: number) => async () => {
+        for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));
+        await sometime();
+      };
+      assert.is(await checkpointsOf(setting(3)), 0);
+      assert.is(await checkpointsOf(setting(2)), 1);
+    },
+  );
+}
+
+inLongRun(following)(
+  'a thread whose log was closed by its owner does not look any more',
+  async () => {
+    const [one, other] = await two();
+    await other.map('m');
+    await one.close();
+    await sometime();
+    assert.is(await codeOf(() => other.sync()), 'ERR_CLOSED');
+    let looks = 0;
+    const { tail } = SequencerMemory.prototype;
+    SequencerMemory.prototype.tail = function () {
+      looks++;
+      return tail.call(this);
+    };
+    try {
+      await sometime();
+    } finally {
+      SequencerMemory.prototype.tail = tail;
+    }
+    assert.is(looks, 0);
+  },
+);
+
+following('a view that cannot follow is not tried over and over', async () => {
+  let tries = 0;
+  const sync = async (): Promise<void> => {
+    tries++;
+    throw new Error('a part of the log is missing');
+  };
+  const client = { tail: () => 1_000_000 };
+  const follower = new Follower(client, { position: 0, isOpening: false, sync, tend: () => {} });
+  follower.begin();
+  await until('the first try', () => tries > 0);
+  await sometime();
+  follower.end();
+  assert.ok(tries < 5, `tries: ${tries}`);
+});
+
+following.run();

@@ -1,0 +1,151 @@
+/** close() of a log on disk makes every acknowledged change durable, or rejects. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { Pen } from '../../../shared-memory/journal-lock.ts';
+import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
+import { rest, until } from '../../../shared-memory/testing/within.ts';
+import { attach, open, type Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, viewsOf } from '../support/opened-logs.ts';
+
+const CHANGES = 100;
+/** Longer than the other actor threads get to stop. */
+const SLOW_SYNC_MS = 2500;
+
+const closing = chosen(suite('closing a log on disk'));
+let directory = '';
+
+closing.before.each(() => {
+  directory = mkdtempSync(join(tmpdir(), 'tangolog-closing-'));
+});
+closing.after.each(() => rmSync(directory, { recursive: true }));
+
+function openLater(): Promise<Tango> {
+  return open({ directory, durability: 'later', logBytes: 2 ** 22, entryBytesMax: 4096 });
+}
+
+async function write(tango: Tango): Promise<void> {
+  const map = await tango.map('orders');
+  for (let key = 0; key < CHANGES; key++) map.setSync(key, key);
+}
+
+async function storedChanges(): Promise<number> {
+  await using tango = await open({ directory });
+  return (await tango.map('orders')).size;
+}
+
+/** Takes the file's write lock in the owner's name, so that nothing is written until it is released. */
+async function blockWrites(tango: Tango): Promise<(next?: number) => void> {
+  const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
+  const owner = threads.incarnation(sizes.actorThreads);
+  await until('the write lock is free', () => journalPen.pass(Pen.FREE, owner));
+  return (next = Pen.FREE) => void journalPen.pass(owner, next);
+}
+
+closing('waits for a disk that takes seconds', async () => {
+  const tango = await openLater();
+  const release = await blockWrites(tango);
+  await write(tango);
+  void tango.stall('journal', SLOW_SYNC_MS);
+  await rest(100);
+  release();
+  await tango.close();
+  assert.is(await storedChanges(), CHANGES);
+});
+
+for (const timeoutMs of [0, undefined]) {
+  closing(`drain() of jobs waits for the disk too: timeoutMs=${timeoutMs}`, async () => {
+    await using tango = await openLater();
+    const jobs = await tango.jobs('jobs');
+    await jobs.add('x');
+    let finish: (() => void) | undefined;
+    const work = jobs.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await until('the job has begun', () => finish !== undefined);
+    const release = await blockWrites(tango);
+    const drained = jobs.drain({ timeoutMs }).then(() => 'drained');
+    if (timeoutMs === undefined) finish?.();
+    const first = await Promise.race([drained, rest(200).then(() => 'waiting')]);
+    release();
+    await drained;
+    finish?.();
+    await Promise.all([tango.close(), work]);
+    assert.is(first, 'waiting');
+  });
+}
+
+closing('waits for the replacement of a journal that has just died', async () => {
+  const tango = await openLater();
+  await tango.kill('journal');
+  await write(tango);
+  await tango.close();
+  assert.is(await storedChanges(), CHANGES);
+});
+
+closing('does not succeed with less if the journal dies meanwhile', async () => {
+  const tango = await openLater();
+  const release = await blockWrites(tango);
+  await write(tango);
+  const killed = tango.kill('journal');
+  const closed = codeOf(() => tango.close());
+  release();
+  await killed;
+  const code = await closed;
+  // close() waits for a replacement only if the death was noticed in time.
+  if (code === 'none') assert.is(await storedChanges(), CHANGES);
+  else assert.is(code, 'ERR_DISK_FAILED');
+});
+
+closing('decides an unfinished append, so that its writer cannot succeed afterwards', async () => {
+  const tango = await openLater();
+  await write(tango);
+  const memory = new LogMemory(tango.handle.buffers);
+  const { sequencer } = memory;
+  const { incarnation, map } = viewsOf(tango).client;
+  await until('the sequencer is free', () => sequencer.tryLock(incarnation));
+  const hole = sequencer.grantNext([], 0, new Int32Array(0), 0);
+  sequencer.unlock();
+  tango.log.appendSync(new Uint8Array(1));
+  await tango.close();
+  const head = memory.unit(map.chainOf(hole)[0]);
+  assert.is(head.slots.look(map.addressOf(hole)), SlotOutcome.JUNK, 'the hole is filled');
+  assert.is(sequencer.durableMark(), sequencer.tail());
+});
+
+closing('of an attached thread waits for its changes', async () => {
+  await using tango = await openLater();
+  const other = await attach(tango.handle);
+  const release = await blockWrites(tango);
+  await write(other);
+  const tail = other.log.tailSync();
+  const { sequencer } = new LogMemory(tango.handle.buffers);
+  const markAtClose = other.close().then(() => sequencer.durableMark());
+  await rest(50);
+  release();
+  assert.ok((await markAtClose) >= tail, 'the changes are durable');
+});
+
+closing('of an attached thread rejects if the disk fails, and leaves all the same', async () => {
+  const tango = await openLater();
+  const [writer, reader] = [await attach(tango.handle), await attach(tango.handle)];
+  const release = await blockWrites(tango);
+  await write(writer);
+  release(Pen.SYNC_FAILED);
+  assert.is(await codeOf(() => writer.close()), 'ERR_DISK_FAILED');
+  assert.is(await codeOf(() => reader.close()), 'none', 'it has changed nothing');
+  await until('both have left', () => tango.stats().attached === 1);
+  assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
+});
+
+closing('of all threads at once succeeds', async () => {
+  const tango = await openLater();
+  const other = await attach(tango.handle);
+  await write(other);
+  await Promise.all([other.close(), tango.close()]);
+  assert.is(await storedChanges(), CHANGES);
+});
+
+closing.run();

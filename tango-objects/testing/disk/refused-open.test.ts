@@ -1,0 +1,181 @@
+/** A refused open leaves every byte of a store as it was, and no smaller size is ever remembered. */
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TangoError } from '../../../common/tango-error.ts';
+import { lockDirectory } from '../../../runtime/journal/directory-lock.ts';
+import { ReadOnlyStore } from '../../../runtime/journal/read-only-store.ts';
+import { FORMAT } from '../../../runtime/journal/store-shape.ts';
+import { openAs } from '../../../runtime/open.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import type { TangoParts } from '../../../runtime/tango-handle.ts';
+import { open, Tango } from '../../tango.ts';
+import { codeOf } from '../support/opened-logs.ts';
+import {
+  abortedAtNextThread,
+  digestsIn,
+  formatIn,
+  setFormat,
+  withoutMemory,
+} from './refused-opens.ts';
+
+const MIB = 2 ** 20;
+const MADE = { logBytes: 16 * MIB, entryBytesMax: 2 ** 15, storageUnits: 2, replicas: 2 };
+const LARGER = { entryBytesMax: 2 ** 16 };
+const KEYS = 300;
+
+const refusedOpen = suite('refused open');
+
+let folder = '';
+let directory = '';
+
+refusedOpen.before(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'tangolog-refused-'));
+  directory = join(folder, 'store');
+  const made = join(folder, 'made');
+  const tango = await open({ ...MADE, directory: made, durability: 'later' });
+  const map = await tango.map('map');
+  for (let key = 0; key < KEYS; key++) map.setSync(key, 'x'.repeat(20_000));
+  await tango.close();
+  setFormat(made, 1);
+});
+
+refusedOpen.before.each(() => {
+  rmSync(directory, { recursive: true, force: true });
+  cpSync(join(folder, 'made'), directory, { recursive: true });
+});
+
+refusedOpen.after(() => rmSync(folder, { recursive: true }));
+
+function openWith(options: OpenOptions): Promise<Tango> {
+  return open({ directory, ...options });
+}
+
+/** Fails at the last step of an open, when its threads run. */
+class RefusedTango extends Tango {
+  constructor(parts: TangoParts) {
+    super(parts);
+    throw new TangoError('ERR_OUT_OF_MEMORY', 'no memory for the views');
+  }
+}
+
+interface Refusal {
+  readonly code: string;
+  prepare?(): void;
+  open(more: OpenOptions): Promise<unknown>;
+}
+
+const INVALID = 'ERR_INVALID_ARGUMENT';
+const ETCD = { endpoints: ['127.0.0.1:1'], prefix: 'p' };
+
+const REFUSALS: Readonly<Record<string, Refusal>> = {
+  'a wrong option': { code: INVALID, open: (more) => openWith({ ...more, holeFillMs: 0 }) },
+  'other backpointers': { code: INVALID, open: (more) => openWith({ ...more, backpointers: 8 }) },
+  'a log that is too small': {
+    code: INVALID,
+    open: (more) => openWith({ ...more, logBytes: MIB / 4 }),
+  },
+  'a lack of memory': {
+    code: 'ERR_OUT_OF_MEMORY',
+    open: (more) => withoutMemory(() => openWith(more)),
+  },
+  'a signal that is aborted already': {
+    code: 'ERR_ABORTED',
+    open: (more) => openWith({ ...more, signal: AbortSignal.abort() }),
+  },
+  'a signal that is aborted while threads start': {
+    code: 'ERR_ABORTED',
+    open: (more) => openWith({ ...more, signal: abortedAtNextThread() }),
+  },
+  'a failure in the last step': {
+    code: 'ERR_OUT_OF_MEMORY',
+    open: (more) => openAs(RefusedTango, { ...more, directory }),
+  },
+  damage: {
+    code: 'ERR_CORRUPT',
+    prepare() {
+      const bytes = readFileSync(join(directory, 'log'));
+      // Damages the checkpoints as well as the history before them, but not the end of the file.
+      const [letter] = Buffer.from('x');
+      const end = bytes.lastIndexOf('xxxxxxxx') - bytes.length / 8;
+      for (let at = 10_000; at < end; at += 10_000) if (bytes[at] === letter) bytes[at] ^= 1;
+      writeFileSync(join(directory, 'log'), bytes);
+    },
+    open: openWith,
+  },
+  'a later format': {
+    code: 'ERR_UNSUPPORTED',
+    prepare: () => setFormat(directory, FORMAT + 1),
+    open: openWith,
+  },
+  'a lock': {
+    code: 'ERR_LOCKED',
+    async open(more) {
+      const lock = await lockDirectory(directory);
+      await openWith(more).finally(() => lock.release());
+    },
+  },
+  'a move to etcd': {
+    code: 'ERR_UNSUPPORTED',
+    prepare: () =>
+      writeFileSync(join(directory, 'moved-to-etcd.json'), '{"name":"n","prefix":"p"}'),
+    open: openWith,
+  },
+  'a wrong option of etcd': {
+    code: INVALID,
+    open: (more) => openWith({ ...more, etcd: { ...ETCD, prefix: '' } }),
+  },
+  'an option that etcd does not allow': {
+    code: INVALID,
+    open: (more) => openWith({ ...more, etcd: ETCD, sessionTimeoutMs: 500 }),
+  },
+};
+
+for (const [reason, { code, prepare, open }] of Object.entries(REFUSALS)) {
+  refusedOpen(`changes nothing after ${reason}`, async () => {
+    prepare?.();
+    const before = digestsIn(directory);
+    for (const more of [{}, LARGER]) {
+      assert.is(await codeOf(() => open(more)), code);
+      assert.equal(digestsIn(directory), before);
+    }
+  });
+}
+
+refusedOpen('makes no store in an empty directory', async () => {
+  rmSync(join(directory, 'log'));
+  const signal = abortedAtNextThread();
+  assert.is(await codeOf(() => openWith({ ...MADE, signal })), 'ERR_ABORTED');
+  assert.equal(readdirSync(directory), []);
+});
+
+refusedOpen('an open that succeeds upgrades the format, and a backup has it', async () => {
+  const tango = await openWith({});
+  assert.is(formatIn(directory), FORMAT, 'earlier versions refuse it');
+  await tango.backup(join(folder, 'backup'));
+  await tango.close();
+  assert.is(formatIn(join(folder, 'backup')), FORMAT);
+});
+
+async function sizesAfter(options: OpenOptions): Promise<OpenOptions> {
+  const tango = await openWith(options);
+  assert.is((await tango.map('map')).size, KEYS);
+  await tango.close();
+  using store = new ReadOnlyStore(directory);
+  const { logBytes, entryBytesMax, storageUnits, replicas } = store.shape;
+  return { logBytes, entryBytesMax, storageUnits, replicas };
+}
+
+refusedOpen('larger sizes are remembered, and smaller ones beside them are not', async () => {
+  const smaller = { logBytes: 15 * MIB, storageUnits: 1, replicas: 1 };
+  assert.equal(await sizesAfter({ ...smaller, ...LARGER }), { ...MADE, ...LARGER });
+  const wider = { ...MADE, ...LARGER, storageUnits: 4 };
+  assert.equal(await sizesAfter({ logBytes: 8 * MIB, storageUnits: 4 }), wider);
+  const larger = { ...wider, logBytes: 17 * MIB };
+  assert.equal(await sizesAfter({ ...smaller, logBytes: 17 * MIB }), larger);
+  assert.equal(await sizesAfter({ replicas: 1 }), larger);
+});
+
+refusedOpen.run();

@@ -1,0 +1,106 @@
+/** A store that is deleted or replaced while it is open: its log says so instead of acknowledging changes. */
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { open, type Tango } from '../../tango.ts';
+
+const DEADLINE_MS = 30_000;
+
+const replacedStore = suite('a store that was replaced');
+const opened: Tango[] = [];
+let folder = '';
+let directory = '';
+let backup = '';
+
+replacedStore.before.each(() => {
+  folder = mkdtempSync(join(tmpdir(), 'tangolog-replaced-'));
+  directory = join(folder, 'data');
+  backup = join(folder, 'backup');
+});
+
+replacedStore.after.each(async () => {
+  for (const tango of opened.splice(0)) await tango.close();
+  rmSync(folder, { recursive: true });
+});
+
+async function openIt(path = directory): Promise<Tango> {
+  const tango = await open({ directory: path, logBytes: 2 ** 20, entryBytesMax: 4096 });
+  opened.push(tango);
+  return tango;
+}
+
+/** What happens to it, and what the next process finds there. */
+const EVENTS: Record<string, readonly [() => void, string | undefined]> = {
+  'its file is deleted': [() => unlinkSync(join(directory, 'log')), undefined],
+  'the directory is deleted': [() => rmSync(directory, { recursive: true }), undefined],
+  'a backup takes the place of the directory': [
+    () => {
+      renameSync(directory, join(folder, 'old'));
+      renameSync(backup, directory);
+    },
+    'backup',
+  ],
+  'a backup is copied over it': [() => cpSync(backup, directory, { recursive: true }), 'backup'],
+};
+
+for (const [event, [happen, left]] of Object.entries(EVENTS)) {
+  for (const isRestarted of [false, true]) {
+    const more = isRestarted ? ', and its journal starts again' : '';
+    // The short run has the event after which every file is still there.
+    const isShort = event === 'a backup is copied over it' && !isRestarted;
+    const define = isShort ? replacedStore : inLongRun(replacedStore);
+    define(`changes are refused once ${event}${more}`, async () => {
+      const tango = await openIt();
+      const map = await tango.map<string, string>('m');
+      await map.set('key', 'backup');
+      await tango.backup(backup);
+      await map.set('key', 'last');
+      happen();
+      if (isRestarted) await tango.kill('journal');
+      for (let i = 0; i < 2; i++) {
+        const told = map.set('key', 'lost').then(
+          () => 'acknowledged',
+          ({ code, message }) => `${code}: ${message}`,
+        );
+        const text = await within(DEADLINE_MS, 'an answer', told);
+        assert.match(text, /^ERR_DISK_FAILED: the store was deleted or replaced/);
+      }
+      assert.ok(map.has('key'), 'reads go on');
+      await tango.close();
+      const next = await (await openIt()).map<string, string>('m');
+      assert.is(next.get('key'), left);
+    });
+  }
+}
+
+inLongRun(replacedStore)(
+  'changes go on when a link that led to the directory leads elsewhere',
+  async () => {
+    const link = join(folder, 'current');
+    for (const name of ['first', 'second']) {
+      mkdirSync(join(folder, name));
+      symlinkSync(join(folder, name), link);
+      const map = await (await openIt(link)).map<string, string>('m');
+      await map.set('name', name);
+      unlinkSync(link);
+      await map.set('name', `${name} again`);
+    }
+    for (const tango of opened.splice(0)) await tango.close();
+    const first = await (await openIt(join(folder, 'first'))).map<string, string>('m');
+    assert.is(first.get('name'), 'first again');
+  },
+);
+
+replacedStore.run();

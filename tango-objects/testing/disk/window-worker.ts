@@ -1,0 +1,12 @@
+/** A thread of window.test.ts: reads the whole history, and reports by its exit. */
+import { workerData } from 'node:worker_threads';
+import { attach } from '../../tango.ts';
+import { checkHistory } from './window-history.ts';
+
+async function main(): Promise<void> {
+  const tango = await attach(workerData.handle, { link: workerData.link });
+  await checkHistory(tango, workerData.steps);
+  await tango.close();
+}
+
+void main();

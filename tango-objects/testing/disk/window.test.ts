@@ -1,0 +1,208 @@
+/** On disk, memory holds only the newest part of the log. Everything older is read from the store's file. */
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TangoError } from '../../../common/tango-error.ts';
+import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import {
+  assertBytes,
+  bytesOf,
+  checkHistory,
+  positionsOf,
+  STREAM,
+  writeHistory,
+} from './window-history.ts';
+
+const MIB = 2 ** 20;
+/** The window has 2 to 4 MiB. This makes 11 MiB of history, or 70 MiB. */
+const STEPS = amount('STEPS', { short: 240, long: 1500 });
+/** Steps that fill more than the window, and more than two segments. */
+const WINDOW_STEPS = 110;
+const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
+
+const window = chosen(suite('the window on a store'));
+const logs = new OpenedLogs({ durability: 'later' });
+let folder = '';
+
+window.before.each(() => {
+  folder = mkdtempSync(join(tmpdir(), 'tangolog-window-'));
+});
+
+window.after.each(async () => {
+  await logs.close();
+  rmSync(folder, { recursive: true });
+});
+
+function openStore(options: OpenOptions = {}): Promise<Tango> {
+  return logs.openWithThreads({ directory: join(folder, 'store'), ...options });
+}
+
+async function reopen(tango: Tango, options?: OpenOptions): Promise<Tango> {
+  await tango.close();
+  return openStore(options);
+}
+
+function assertEvicted(tango: Tango, position: number): void {
+  assert.ok(viewsOf(tango).client.isEvicted(position), `position ${position} is only in the file`);
+}
+
+function storeFile(): string {
+  return join(folder, 'store', STORE_NAME);
+}
+
+/** Flips a byte in the last value with that label, and returns its offset in the file. */
+function damage(label: string): number {
+  const bytes = readFileSync(storeFile());
+  const offset = bytes.lastIndexOf(`<${label}>`);
+  assert.ok(offset > 0, `${label} is in the file`);
+  bytes[offset] ^= 1;
+  writeFileSync(storeFile(), bytes);
+  return offset;
+}
+
+/** The error names the file, and the start of the batch or page with the byte at `offset`. */
+async function assertCorrupt(call: Promise<unknown>, offset: number): Promise<void> {
+  const error = await call.then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+  assert.ok(error instanceof TangoError, `a TangoError, not ${error}`);
+  assert.is(error.code, 'ERR_CORRUPT');
+  const named = Number(/file=\S*log, offset=(\d+)/.exec(error.message)?.[1]);
+  assert.ok(named <= offset && offset - named < 2 * MIB, `${error.message}; damaged at ${offset}`);
+}
+
+for (const link of LINKS) {
+  window(`${link}: old history is readable here, in a worker and after a reopen`, async () => {
+    const tango = await openStore({ link });
+    const steps = await writeHistory(tango, STEPS);
+    assertEvicted(tango, steps[STEPS / 3]);
+    await checkHistory(tango, steps);
+    const worker = new Worker(WORKER, { workerData: { handle: tango.handle, link, steps } });
+    assert.equal(await once(worker, 'exit'), [0]);
+    const reopened = await reopen(tango, { link });
+    await checkHistory(reopened, await writeHistory(reopened, 10, steps));
+  });
+
+  window(`${link}: old history is readable after kills and reconfigurations`, async () => {
+    let tango = await openStore({ link, spareUnits: 6 });
+    const steps = await writeHistory(tango, STEPS / 2);
+    const events = [
+      () => tango.log.reconfigure({ remove: 0 }),
+      () => tango.log.reconfigure({ add: 2, sequencer: 'replace' }),
+      () => tango.kill('sequencer'),
+      () => tango.kill('journal'),
+    ];
+    for (const event of events) {
+      await event();
+      await checkHistory(tango, IS_LONG ? await writeHistory(tango, WINDOW_STEPS, steps) : steps);
+      await writeHistory(tango, 10, steps);
+    }
+    tango = await reopen(tango, { link });
+    await checkHistory(tango, steps);
+  });
+}
+
+window('a backup has the old history', async () => {
+  const tango = await openStore();
+  const steps = await writeHistory(tango, STEPS);
+  const directory = join(folder, 'backup');
+  await tango.backup(directory);
+  await checkHistory(await openStore({ directory }), steps);
+});
+
+window('log.trim of an evicted position holds, also after a reopen', async () => {
+  let tango = await openStore();
+  const steps = await writeHistory(tango, 2 * WINDOW_STEPS);
+  const trimmed = steps[3];
+  const check = async (): Promise<void> => {
+    const left = steps.filter((position) => position !== trimmed);
+    assert.is((await tango.log.read(trimmed)).kind, 'trimmed');
+    assert.equal(await positionsOf(tango), left);
+    assert.equal(await positionsOf(tango, [STREAM]), left);
+  };
+  assertEvicted(tango, trimmed);
+  assert.is((await tango.log.read(trimmed)).kind, 'data');
+  await tango.log.trim(trimmed);
+  await check();
+  tango = await reopen(tango);
+  await check();
+  // The record of the trim is now in the old history itself.
+  await writeHistory(tango, WINDOW_STEPS, steps);
+  tango = await reopen(tango);
+  await check();
+});
+
+window("a map with values: 'log' may be larger than the window", async () => {
+  const options = { historyBytes: 0 };
+  let tango = await openStore(options);
+  const openMap = () => tango.map<number, Uint8Array>('values', { values: 'log' });
+  const check = async (): Promise<void> => {
+    const map = await openMap();
+    assert.is(map.size, 2 * STEPS);
+    for (const [key, value] of map) assertBytes(value, `${key % 2 ? 'second' : 'first'} ${key}`);
+  };
+  const map = await openMap();
+  for (let key = 0; key < 2 * STEPS; key++)
+    await map.set(key, new Uint8Array(bytesOf(`first ${key}`)));
+  for (let key = 1; key < 2 * STEPS; key += 2)
+    await map.set(key, new Uint8Array(bytesOf(`second ${key}`)));
+  await check();
+  await tango.checkpoint();
+  await check();
+  tango = await reopen(tango, options);
+  await check();
+});
+
+window('damage in old history is reported when it is read, and is trimmed away', async () => {
+  let tango = await openStore();
+  const steps = await writeHistory(tango, STEPS);
+  await tango.checkpoint();
+  await tango.close();
+  const offset = damage('value 60');
+  tango = await openStore();
+  assertBytes((await tango.register<Uint8Array>('value')).get(), `value ${STEPS - 1}`);
+  await assertCorrupt(
+    tango.at(steps[60]).then((at) => at.register('value')),
+    offset,
+  );
+  await assertCorrupt(positionsOf(tango), offset);
+  assert.is((await tango.log.read(steps[STEPS / 2])).kind, 'data');
+
+  // The trimmer has to look at the damaged part to find that 1 MiB of history are enough.
+  tango = await reopen(tango, { historyBytes: MIB });
+  await writeHistory(tango, WINDOW_STEPS, steps);
+  await tango.checkpoint();
+  assert.is((await tango.log.read(steps[60] - 1)).kind, 'trimmed');
+  tango = await reopen(tango);
+  assert.is((await positionsOf(tango)).at(-1), steps.at(-1));
+});
+
+for (const [place, label] of [
+  ['in the newest checkpoint', 'state'],
+  ['after the newest checkpoint', `value ${WINDOW_STEPS + 5}`],
+]) {
+  window(`damage ${place} makes open fail, and changes nothing`, async () => {
+    const tango = await openStore({ compaction: false });
+    await (await tango.register('state')).set(new Uint8Array(bytesOf('state')));
+    const steps = await writeHistory(tango, WINDOW_STEPS);
+    await tango.checkpoint();
+    await writeHistory(tango, WINDOW_STEPS, steps);
+    await tango.close();
+    const offset = damage(label);
+    const before = readFileSync(storeFile());
+    for (const compaction of [false, true]) await assertCorrupt(openStore({ compaction }), offset);
+    assert.ok(before.equals(readFileSync(storeFile())), 'the file is unchanged');
+  });
+}
+
+window.run();

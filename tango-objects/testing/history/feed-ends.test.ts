@@ -1,0 +1,105 @@
+/** How loops over feeds end. */
+import { getEventListeners } from 'node:events';
+import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { within } from '../../../shared-memory/testing/within.ts';
+import type { Tango } from '../../tango.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const DEADLINE_MS = 10_000;
+const DONE = { done: true, value: undefined };
+const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
+const feeds = suite('ends of feeds');
+
+feeds.after.each(() => logs.close());
+
+/** Every feed that has no end of its own, at its tail. */
+async function endless(
+  tango: Tango,
+  signal?: AbortSignal,
+): Promise<Record<string, AsyncIterable<unknown>>> {
+  const namespace = await tango.namespace('nodes');
+  const from = tango.log.tailSync();
+  return {
+    changes: tango.changes({ signal }),
+    'changes of some objects': tango.changes({ objects: ['some'], signal }),
+    entries: tango.log.entries({ live: true, from, signal }),
+    'entries of a stream': tango.log.entries({ live: true, from, streams: [7], signal }),
+    watch: namespace.watch('/', { signal }),
+  };
+}
+
+/** Long enough for a feed to have looked several times. */
+async function turns(): Promise<void> {
+  for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
+}
+
+feeds('return() ends one that waits, and every next()', async () => {
+  const { signal } = new AbortController();
+  const all = await endless(await logs.open(), signal);
+  for (const [name, feed] of Object.entries(all)) {
+    const iterator = feed[Symbol.asyncIterator]();
+    const waiting = [iterator.next(), iterator.next()];
+    await turns();
+    assert.equal(await within(DEADLINE_MS, name, iterator.return!()), DONE, name);
+    assert.equal(await within(DEADLINE_MS, name, Promise.all(waiting)), [DONE, DONE], name);
+    assert.equal(await iterator.next(), DONE, name);
+  }
+  assert.equal(getEventListeners(signal, 'abort').length, 0, 'nothing is left of them');
+});
+
+feeds('a stream that is made of one can be destroyed while it waits', async () => {
+  const all = await endless(await logs.open());
+  for (const [name, feed] of Object.entries(all)) {
+    for (const reason of [undefined, new Error('enough')]) {
+      const stream = Readable.from(feed).resume();
+      const closed = finished(stream).catch(() => {});
+      await turns();
+      stream.destroy(reason);
+      await within(DEADLINE_MS, name, closed);
+    }
+  }
+});
+
+/** What each loop over them ends with. */
+function ends(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
+  const loops = Object.values(all).map((feed) =>
+    codeOf(async () => {
+      for await (const _ of feed);
+    }),
+  );
+  return within(DEADLINE_MS, 'the end of all feeds', Promise.all(loops));
+}
+
+feeds('a signal ends one with ERR_ABORTED', async () => {
+  const abort = new AbortController();
+  const ended = ends(await endless(await logs.open(), abort.signal));
+  await turns();
+  abort.abort();
+  assert.equal(new Set(await ended), new Set(['ERR_ABORTED']));
+  assert.equal(getEventListeners(abort.signal, 'abort').length, 0);
+});
+
+feeds('close() is the end of those without another, in every thread', async () => {
+  const tango = await logs.open();
+  const attached = await logs.attach(tango);
+  await tango.log.append(new Uint8Array(1));
+  const ended = [ends(await endless(tango)), ends(await endless(attached))];
+  const past = tango.log.entries()[Symbol.asyncIterator]();
+  await turns();
+  await tango.close();
+  assert.equal(new Set((await Promise.all(ended)).flat()), new Set(['none']));
+  assert.is(await codeOf(() => past.next()), 'ERR_CLOSED', 'there is more to deliver');
+});
+
+feeds('a log that is lost with its thread is told as an error', async () => {
+  const attached = await logs.attach(await logs.open());
+  const ended = ends(await endless(attached));
+  await turns();
+  attached.ownerClosed();
+  assert.equal(new Set(await ended), new Set(['ERR_CLOSED']));
+});
+
+feeds.run();

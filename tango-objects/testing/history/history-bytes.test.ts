@@ -1,0 +1,316 @@
+/** The option `historyBytes`: how much history the log keeps, and what open feeds and snapshots add to it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Random } from '../../../actors/testing/simulation/random.ts';
+import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { collectGarbage } from '../support/heap-bytes.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const MIB = 2 ** 20;
+const DEADLINE_MS = 30_000;
+const ROUNDS = 4;
+const KEYS = 10;
+
+const history = chosen(suite('historyBytes'));
+const logs = new OpenedLogs({ historyBytes: 0 });
+
+history.after.each(() => logs.close());
+
+/** Writes ROUNDS × KEYS changes, and a checkpoint after each round. */
+async function churn(tango: Tango): Promise<void> {
+  const map = await tango.map<number, number>('hot');
+  for (let round = 0; round < ROUNDS; round++) {
+    for (let key = 0; key < KEYS; key++) await map.set(key, (map.get(key) ?? 0) + 1);
+    await tango.checkpoint();
+  }
+}
+
+async function isTrimmed(tango: Tango, position: number): Promise<boolean> {
+  return (await tango.log.read(position)).kind === 'trimmed';
+}
+
+/** Makes no change meanwhile: an idle log has to notice by itself that a pin is gone. */
+async function untilTrimmed(tango: Tango, position: number, eachTime = () => {}): Promise<void> {
+  const endMs = Date.now() + DEADLINE_MS;
+  while (!(await isTrimmed(tango, position))) {
+    assert.ok(Date.now() < endMs, `position ${position} is never trimmed`);
+    eachTime();
+    await sleep(10);
+  }
+}
+
+async function take<T>(feed: AsyncIterator<T>, count: number): Promise<T[]> {
+  const taken: T[] = [];
+  while (taken.length < count) taken.push((await feed.next()).value);
+  return taken;
+}
+
+type Open = (options?: OpenOptions) => Promise<Tango>;
+
+function readerCases(place: string, open: Open): void {
+  for (const reader of ['the owner', 'an attached client']) {
+    const readerOf = async (tango: Tango) => (reader === 'the owner' ? tango : logs.attach(tango));
+
+    history(`${place}: an unread feed of ${reader} misses nothing`, async () => {
+      const tango = await open();
+      await churn(tango);
+      const from = await tango.sync();
+      const changes = (await readerOf(tango)).changes({ objects: ['hot'] });
+      await churn(tango);
+      const feed = changes[Symbol.asyncIterator]();
+      await churn(tango);
+      const expected = Array.from({ length: 2 * ROUNDS * KEYS }, (_, i) => {
+        return { set: i % KEYS, value: ROUNDS + 1 + Math.floor(i / KEYS) };
+      });
+      const delivered = await take(feed, expected.length);
+      assert.equal(
+        delivered.map(({ updates }) => updates[0].operation),
+        expected,
+      );
+      // The feed is still open, but has moved on.
+      await untilTrimmed(tango, from);
+      const next = await tango.sync();
+      await churn(tango);
+      assert.not(await isTrimmed(tango, next));
+      await feed.return?.();
+      await untilTrimmed(tango, next);
+    });
+
+    history(`${place}: a snapshot of ${reader} is readable until it is closed`, async () => {
+      const tango = await open();
+      const values = await tango.map<string, string>('values', { values: 'log' });
+      await values.set('key', 'old');
+      await churn(tango);
+      await values.set('other', 'old');
+      const position = await tango.sync();
+      const snapshot = await (await readerOf(tango)).at(position);
+      await values.set('key', 'new');
+      await churn(tango);
+      assert.is((await snapshot.map('hot')).get(0), ROUNDS);
+      assert.is((await snapshot.map('values', { values: 'log' })).get('key'), 'old');
+      snapshot[Symbol.dispose]();
+      snapshot.close();
+      await untilTrimmed(tango, position);
+      assert.is(await codeOf(() => tango.at(position)), 'ERR_TRIMMED');
+    });
+  }
+}
+
+function trimCases(place: string, open: Open): void {
+  history(`${place}: 0 trims at each checkpoint`, async () => {
+    const tango = await open();
+    await churn(tango);
+    const position = await tango.sync();
+    await churn(tango);
+    assert.ok(await isTrimmed(tango, position));
+    assert.is(await codeOf(() => tango.at(position)), 'ERR_TRIMMED');
+    assert.is((await tango.map('hot')).get(0), 2 * ROUNDS);
+  });
+
+  history(`${place}: log.entries pins the log, with and without streams`, async () => {
+    const tango = await open();
+    for (const streams of [undefined, [7]]) {
+      const from = await tango.log.append(Buffer.from('first'), { streams: [7] });
+      const feed = tango.log.entries({ from, streams, live: true })[Symbol.asyncIterator]();
+      await churn(tango);
+      const last = await tango.log.append(Buffer.from('second'), { streams: [7] });
+      await churn(tango);
+      const texts: string[] = [];
+      for (let position = from; position < last; ) {
+        const [entry] = await take(feed, 1);
+        if (entry.streams.includes(7)) texts.push(Buffer.from(entry.payload).toString());
+        position = entry.position;
+      }
+      assert.equal(texts, ['first', 'second']);
+      await untilTrimmed(tango, from);
+      await feed.return?.();
+    }
+  });
+
+  history(`${place}: at least historyBytes of changes are reachable, but not all`, async () => {
+    const historyBytes = MIB / 2;
+    const valueBytes = 16 * 1024;
+    const tango = await open({ historyBytes });
+    const register = await tango.register<Uint8Array>('value');
+    const positions: number[] = [];
+    for (let i = 0; i < 200; i++) {
+      await register.set(new Uint8Array(valueBytes).fill(i));
+      positions.push(await tango.sync());
+      if (i % 7 !== 0) continue;
+      await tango.checkpoint();
+      const oldest = Math.max(0, i - historyBytes / valueBytes + 1);
+      const snapshot = await tango.at(positions[oldest]);
+      assert.is((await snapshot.register<Uint8Array>('value')).get()?.[0], oldest);
+      snapshot.close();
+    }
+    assert.ok(await isTrimmed(tango, positions[100]));
+  });
+
+  inLongRun(history)(`${place}: a feed survives automatic checkpoints`, async () => {
+    const tango = await open();
+    const register = await tango.register<Uint8Array>('value');
+    const from = await tango.sync();
+    const feed = tango.changes<{ set: Uint8Array }>()[Symbol.asyncIterator]();
+    const count = 2000;
+    for (let i = 0; i < count; i++) await register.set(new Uint8Array(20_000).fill(i));
+    assert.ok(tango.stats().all.checkpoints >= 3);
+    for (let i = 0; i < count; i++)
+      assert.is((await feed.next()).value.updates[0].operation.set[0], i % 256);
+    await untilTrimmed(tango, from);
+  });
+}
+
+for (const cases of [trimCases, readerCases]) {
+  cases('in memory', (options) => logs.open(options));
+  cases('on disk', (options) => logs.openKept('later', options));
+}
+
+history(
+  'a pin ends with an abort, with the end of a feed, and when its thread leaves',
+  async () => {
+    const tango = await logs.open();
+    const aborting = new AbortController();
+    const other = await logs.attach(tango);
+    const pinners: (() => Promise<() => unknown>)[] = [
+      async () => {
+        const changes = tango.changes({ signal: aborting.signal });
+        return () => [changes, aborting.abort()];
+      },
+      async () => {
+        const changes = tango.changes({ to: Number.MAX_SAFE_INTEGER });
+        return async () => {
+          for await (const change of changes) assert.ok(change);
+        };
+      },
+      async () => {
+        const snapshot = await other.at(await other.sync());
+        return async () => {
+          await other.close();
+          // The next client gets the same thread index.
+          return [snapshot, await logs.attach(tango)];
+        };
+      },
+    ];
+    const retained: unknown[] = [];
+    for (const pin of pinners) {
+      const position = await tango.sync();
+      const end = await pin();
+      await churn(tango);
+      assert.not(await isTrimmed(tango, position));
+      retained.push(end, await end());
+      await untilTrimmed(tango, position);
+    }
+  },
+);
+
+history('abandoned feeds and snapshots stop pinning once they are garbage-collected', async () => {
+  const tango = await logs.open();
+  await churn(tango);
+  const position = await tango.sync();
+  await (async () => {
+    tango.changes();
+    tango.log.entries()[Symbol.asyncIterator]();
+    await (await tango.at(position)).map('hot');
+  })();
+  await churn(tango);
+  await untilTrimmed(tango, position, collectGarbage);
+});
+
+history('an object of a snapshot keeps the pin of an abandoned snapshot', async () => {
+  const tango = await logs.open();
+  const values = await tango.map<string, string>('values', { values: 'log' });
+  await values.set('key', 'old');
+  const before = await tango
+    .at(await tango.sync())
+    .then((at) => at.map('values', { values: 'log' }));
+  await values.set('key', 'new');
+  await sleep(1);
+  collectGarbage();
+  await sleep(10);
+  await churn(tango);
+  assert.is(before.get('key'), 'old');
+});
+
+history('forget ignores pins', async () => {
+  const tango = await logs.open();
+  const feed = tango.changes()[Symbol.asyncIterator]();
+  await churn(tango);
+  await tango.forget(await tango.checkpoint());
+  assert.is(await codeOf(() => feed.next()), 'ERR_TRIMMED');
+});
+
+history('pins give way at the limit, and do not exist without historyBytes', async () => {
+  for (const historyBytes of [0, undefined]) {
+    const tango = await logs.open({ historyBytes, logBytes: 4 * MIB });
+    const register = await tango.register<Uint8Array>('value');
+    const feed = tango.changes()[Symbol.asyncIterator]();
+    // Without historyBytes: more than the default history, and less than the limit.
+    const count = historyBytes === undefined ? 700 : 2000;
+    for (let i = 0; i < count; i++) await register.set(new Uint8Array(4096).fill(i));
+    assert.is(await codeOf(() => feed.next()), 'ERR_TRIMMED');
+  }
+});
+
+history('watches and iterations of objects continue across trims', async () => {
+  const tango = await logs.open();
+  const reader = await logs.attach(tango);
+  const watch = (await reader.namespace('tree'))
+    .watch('/', { recursive: true })
+    [Symbol.asyncIterator]();
+  const ledgers = await tango.ledgers('ledgers');
+  const ledger = await ledgers.create();
+  for (const byte of [1, 2]) await ledgers.append(ledger, Uint8Array.of(byte));
+  const entries = (await reader.ledgers('ledgers')).entries(ledger);
+  assert.is((await entries.next()).value[0], 1);
+  const taken = (await reader.queue('queue')).take();
+  await (await tango.namespace('tree')).create('/node');
+  await churn(tango);
+  await (await tango.queue('queue')).push('element');
+  await churn(tango);
+  assert.is((await watch.next()).value?.path, '/node');
+  assert.is((await entries.next()).value[0], 2);
+  assert.is(await taken, 'element');
+  await watch.return?.();
+});
+
+history('in a cluster, a process keeps its copy for its pins while another one trims', async () => {
+  const cluster = new MemoryCluster({ random: new Random(1) });
+  const join = async () =>
+    logs.add(await openInThread(Tango, { historyBytes: 0 }, await cluster.open()));
+  const [writer, reader] = [await join(), await join()];
+  const values = await writer.map<string, string>('values', { values: 'log' });
+  await values.set('key', 'old');
+  await churn(writer);
+  const position = await reader.sync();
+  const snapshot = await reader.at(position);
+  const feed = reader.changes({ objects: ['hot'] })[Symbol.asyncIterator]();
+  await values.set('key', 'new');
+  await churn(writer);
+  await untilTrimmed(writer, position);
+  await reader.sync();
+  assert.is((await snapshot.map('values', { values: 'log' })).get('key'), 'old');
+  snapshot.close();
+  const delivered = await take(feed, ROUNDS * KEYS);
+  assert.equal(delivered[0].updates[0].operation, { set: 0, value: ROUNDS + 1 });
+  await feed.return?.();
+  await untilTrimmed(reader, position);
+});
+
+history('bad values are refused, with the name of the option', async () => {
+  const bad = [-1, 0.5, Number.NaN, -Infinity, '0', null, 1n].map((historyBytes) => ({
+    historyBytes,
+  }));
+  for (const options of [...bad, { historyBytes: 0, compaction: false }]) {
+    const error = await logs.openWithThreads(options as OpenOptions).catch((error) => error);
+    assert.is(error.code, 'ERR_INVALID_ARGUMENT', String(options.historyBytes));
+    assert.match(error.message, 'historyBytes');
+  }
+});
+
+history.run();

@@ -1,0 +1,157 @@
+/** A backup or an export is of one moment, or it fails, whatever is trimmed meanwhile. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { backUp } from '../../../runtime/journal/backup.ts';
+import { EntryAppends } from '../../../runtime/log/append-entry.ts';
+import { trimBelow, trimEntry } from '../../../runtime/log/asked-trim.ts';
+import { AFTER_PAUSE, type Procedure } from '../../../runtime/log/procedure.ts';
+import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { open, type Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+
+/** Enough for several batches of a backup. */
+const ENTRIES = 300;
+const PADDING = 'x'.repeat(3000);
+
+const backups = chosen(suite('backups and trims'));
+const logs = new OpenedLogs({ logBytes: 2 ** 23, entryBytesMax: 4096, compaction: false });
+let directory = '';
+
+backups.before.each(() => {
+  directory = mkdtempSync(join(tmpdir(), 'tangolog-backups-'));
+});
+backups.after.each(async () => {
+  await logs.close();
+  rmSync(directory, { recursive: true });
+});
+
+/** A backup in which `interfere` runs at the first pause of each attempt. */
+function backUpWith(
+  tango: Tango,
+  interfere: (attempt: number) => Procedure<void>,
+): Promise<number> {
+  const { client, holds, run } = viewsOf(tango);
+  let attempt = 0;
+  function* interfered<T>(copy: Procedure<T>): Procedure<T> {
+    let step = copy.next(AFTER_PAUSE);
+    yield* interfere(attempt++);
+    while (!step.done) step = copy.next(yield step.value);
+    return step.value;
+  }
+  return backUp({ client, holds, run: (copy) => run(interfered(copy)) }, directory);
+}
+
+async function fillWithCounter(tango: Tango, count = ENTRIES): Promise<void> {
+  const [counter, register] = [await tango.counter('counter'), await tango.register('padding')];
+  for (let i = 0; i < count; i++) {
+    tango.transactSync(() => {
+      counter.increaseSync(1);
+      register.setSync(PADDING);
+    });
+  }
+}
+
+function fillWithEntries({ log }: Tango): void {
+  for (let i = 0; i < ENTRIES; i++) log.appendSync(Buffer.from(PADDING));
+}
+
+backups('starts again if a prefix trim overtakes it', async () => {
+  const tango = await logs.open();
+  await fillWithCounter(tango);
+  const covered = await tango.checkpoint();
+  await backUpWith(tango, () => trimBelow(viewsOf(tango).client, covered));
+  await using copy = await open({ directory });
+  assert.is((await copy.counter('counter')).value, ENTRIES);
+});
+
+backups('also if the prefix is trimmed while it counts trimmed entries', async () => {
+  const tango = await logs.open();
+  const counter = await tango.counter('counter');
+  // The count pauses after 4,096 positions, all of which this trim leaves.
+  for (let i = 0; i < 1000; i++) counter.increaseSync(1);
+  const covered = await tango.checkpoint();
+  for (let i = 0; i < 5000; i++) tango.log.appendSync(new Uint8Array(1));
+  await backUpWith(tango, () => trimBelow(viewsOf(tango).client, covered));
+  await using copy = await open({ directory });
+  assert.is(await codeOf(() => copy.at(covered - 1)), 'ERR_TRIMMED', 'the copy knows of the trim');
+  assert.is((await copy.counter('counter')).value, 1000);
+});
+
+backups('starts again if a single entry is trimmed before it is copied', async () => {
+  const tango = await logs.open();
+  fillWithEntries(tango);
+  await tango.log.trim(7);
+  const { client } = viewsOf(tango);
+  let moved = -1;
+  // The application moves a value: it appends a copy, and then trims the original.
+  await backUpWith(tango, function* (attempt) {
+    if (attempt > 0) return;
+    yield* new EntryAppends(client).add(Buffer.from('moved'), [], EntryKind.APPLICATION, (at) => {
+      moved = at;
+    });
+    yield* trimEntry(client, ENTRIES - 1);
+  });
+  await using copy = await open({ directory });
+  assert.ok(copy.log.tailSync() > moved, 'the copy has the value');
+  const kinds = [7, ENTRIES - 1, moved].map((position) => copy.log.readSync(position).kind);
+  assert.equal(kinds, ['trimmed', 'trimmed', 'data']);
+});
+
+backups('is not disturbed by trims of what it has copied', async () => {
+  const tango = await logs.open();
+  fillWithEntries(tango);
+  let attempts = 0;
+  await backUpWith(tango, function* () {
+    attempts++;
+    yield* trimEntry(viewsOf(tango).client, 5);
+    yield* trimBelow(viewsOf(tango).client, 3);
+  });
+  await using copy = await open({ directory });
+  assert.equal(
+    [attempts, copy.log.readSync(0).kind, copy.log.readSync(5).kind],
+    [1, 'data', 'data'],
+  );
+});
+
+backups('fails and leaves nothing if trims overtake every attempt', async () => {
+  const tango = await logs.open();
+  fillWithEntries(tango);
+  const { client, holds } = viewsOf(tango);
+  const backup = backUpWith(tango, (attempt) => trimEntry(client, ENTRIES - 1 - attempt));
+  assert.is(await codeOf(() => backup), 'ERR_TRIMMED');
+  assert.equal(readdirSync(directory), []);
+  assert.ok(holds.isEmpty);
+});
+
+backups('an export has one moment while the log is trimmed as far as possible', async () => {
+  const tango = await logs.open();
+  const counter = await tango.counter('counter');
+  const map = await tango.map<number, string>('values', { values: 'log' });
+  const other = await logs.attach(tango);
+  const change = (key: number): void => {
+    counter.increaseSync(1);
+    map.setSync(key, 'value');
+  };
+  for (let key = 0; key < 2000; key++) tango.transactSync(() => change(key));
+  let lines: string[] | undefined;
+  const exported = (async () => {
+    const all: string[] = [];
+    for await (const line of other.export()) all.push(line);
+    lines = all;
+  })();
+  for (let key = 2000; lines === undefined; key++) {
+    tango.transactSync(() => change(key));
+    await tango.forget(await tango.checkpoint());
+  }
+  await exported;
+  const parsed = lines.map((line) => JSON.parse(line) as { object?: string; value?: unknown });
+  const entries = parsed.filter(({ object }) => object === 'values').length;
+  assert.ok(entries >= 2000);
+  assert.is(parsed.find(({ object }) => object === 'counter')?.value, entries);
+});
+
+backups.run();

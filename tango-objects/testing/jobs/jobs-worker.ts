@@ -1,0 +1,38 @@
+/** For tests: a thread that works on jobs until it is told to stop, or killed. */
+import { isMainThread, parentPort, workerData } from 'node:worker_threads';
+import { attach } from 'tangolog';
+import type { TangoHandle } from '../../../runtime/tango-handle.ts';
+
+export interface JobsOrder {
+  readonly handle: TangoHandle;
+  /** 'count': adds one under the job's key in the transaction that finishes it; 'hold': never ends. */
+  readonly what: 'count' | 'hold';
+  readonly concurrency: number;
+}
+
+async function run({ handle, what, concurrency }: JobsOrder): Promise<void> {
+  const tango = await attach(handle);
+  const jobs = await tango.jobs<string>('jobs');
+  const done = await tango.map<string, number>('done');
+  const stop = new AbortController();
+  parentPort?.once('message', () => stop.abort());
+  const work = jobs.work(
+    async (job) => {
+      if (what === 'hold') {
+        parentPort?.postMessage(job.key);
+        return new Promise((resolve) => setTimeout(resolve, 60_000));
+      }
+      if (job.data === 'fails') throw new Error('as always');
+      await tango.transact(() => {
+        done.setSync(job.key, (done.get(job.key) ?? 0) + 1);
+        job.finishSync();
+      });
+    },
+    { concurrency, signal: stop.signal },
+  );
+  if (what === 'count') parentPort?.postMessage('works');
+  await work;
+  await tango.close();
+}
+
+if (!isMainThread) void run(workerData as JobsOrder);

@@ -1,0 +1,282 @@
+/** Threads that work on jobs, and what becomes of the jobs when they fail, end or are killed. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import type { Job } from '../../jobs/job.ts';
+import type { TangoJobs } from '../../jobs/tango-jobs.ts';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import type { JobsOrder } from './jobs-worker.ts';
+
+const LATEST_MS = 20_000;
+const JOBS = amount('JOBS', { short: 600, long: 100_000 });
+const KILLS = amount('KILLS', { short: 2, long: 100 });
+
+const suiteOf = chosen(suite('jobs'));
+const logs = new OpenedLogs({ logBytes: 2 ** 26 });
+const workers: Worker[] = [];
+
+suiteOf.after.each(async () => {
+  await Promise.all(workers.splice(0).map((worker) => worker.terminate()));
+  await logs.close();
+});
+
+async function start(tango: Tango, what: JobsOrder['what'], concurrency = 4): Promise<Worker> {
+  const order: JobsOrder = { handle: tango.handle, what, concurrency };
+  const worker = new Worker(new URL('./jobs-worker.js', import.meta.url), { workerData: order });
+  workers.push(worker);
+  await once(worker, 'message');
+  return worker;
+}
+
+/** Works in this thread until `done`; resolves once that has ended. */
+async function workUntil<T>(
+  jobs: TangoJobs<T>,
+  run: (job: Job<T>) => unknown,
+  done: () => Promise<unknown>,
+): Promise<void> {
+  const stop = new AbortController();
+  const work = jobs.work(run, { signal: stop.signal, concurrency: 3 });
+  try {
+    await within(LATEST_MS, 'the jobs', done());
+  } finally {
+    stop.abort();
+  }
+  await within(LATEST_MS, 'the end of the work', work);
+}
+
+const isEmpty = (jobs: Pick<TangoJobs, 'stats'>) => (): true | undefined => {
+  const { waiting, running } = jobs.stats();
+  return waiting + running === 0 || undefined;
+};
+
+for (const link of LINKS) {
+  suiteOf(`a job is done in the transaction that finishes it: ${link}`, async () => {
+    const tango = await logs.open({ link });
+    const jobs = await tango.jobs<number>('jobs');
+    const sums = await tango.map<string, number>('sums');
+    const add = (n: number): number => (sums.get('sum') ?? 0) + n;
+    const keys = await Promise.all([1, 2, 3].map((n) => jobs.add(n)));
+    assert.is(new Set(keys).size, 3);
+    await tango.transact(() => {
+      sums.setSync('orders', 1);
+      jobs.addSync(4, { key: 'with data' });
+    });
+    await assertRejects(() =>
+      tango.transact(() => {
+        jobs.addSync(1000);
+        throw new Error('no');
+      }),
+    );
+    const attempts: number[] = [];
+    const run = async (job: Job<number>): Promise<void> => {
+      attempts.push(job.attempt);
+      if (job.data === 3 && job.attempt === 1) throw new Error('the first time');
+      await tango.transact(() => {
+        sums.setSync('sum', add(job.data));
+        job.finishSync();
+      });
+    };
+    await jobs.add(5, { backoffMs: 1, delayMs: 20 });
+    await workUntil(jobs, run, () => tango.until(isEmpty(jobs)));
+    assert.is(sums.get('sum'), 15);
+    assert.equal(attempts.filter((attempt) => attempt > 1).length, 1);
+  });
+}
+
+async function assertRejects(call: () => Promise<unknown>): Promise<void> {
+  await call().then(
+    () => assert.unreachable(),
+    () => {},
+  );
+}
+
+suiteOf(
+  'a job that is deleted while it runs is lost, and its transaction has no effect',
+  async () => {
+    const tango = await logs.open();
+    const jobs = await tango.jobs<string>('jobs');
+    const map = await tango.map<string, number>('map');
+    const key = await jobs.add('x');
+    let code = '';
+    await workUntil(
+      jobs,
+      async (job) => {
+        assert.ok(await jobs.delete(key));
+        if (!job.signal.aborted) await within(LATEST_MS, 'its signal', once(job.signal, 'abort'));
+        code = await codeOf(() =>
+          tango.transact(() => {
+            map.setSync('k', 1);
+            job.finishSync();
+          }),
+        );
+      },
+      () => tango.until(() => code || undefined),
+    );
+    assert.equal([code, map.size, jobs.stats().running], ['ERR_SESSION_EXPIRED', 0, 0]);
+  },
+);
+
+suiteOf('a thread that gets no job looks at the signal again', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const [jobs, its] = [await tango.jobs<number>('jobs'), await other.jobs<number>('jobs')];
+  for (let round = 0; round < 30; round++) {
+    const stop = new AbortController();
+    const work = [jobs, its].map((one) => one.work(() => {}, { signal: stop.signal }));
+    await Promise.all([1, 2, 3].map((data) => jobs.add(data)));
+    stop.abort();
+    await within(LATEST_MS, 'the end of the work', Promise.all(work));
+  }
+});
+
+suiteOf('anything may be thrown', async () => {
+  const tango = await logs.open();
+  const jobs = await tango.jobs<string>('jobs');
+  await jobs.add('x', { retries: 0 });
+  const fails = (): never => {
+    throw Object.create(null);
+  };
+  await workUntil(jobs, fails, () => tango.until(() => jobs.stats().failed || undefined));
+  assert.is(jobs.list('failed')[0].error, 'an error without a text');
+});
+
+suiteOf('the jobs of a killed thread are for the next one', async () => {
+  const tango = await logs.openWithThreads();
+  const jobs = await tango.jobs<string>('jobs');
+  await jobs.add('x', { key: 'k', backoffMs: 1 });
+  const worker = await start(tango, 'hold');
+  assert.equal(jobs.stats(), { waiting: 0, running: 1, failed: 0, lateMs: 0 });
+  assert.is([...jobs.endedSessions()].length, 1, 'this thread watches for its death');
+  await worker.terminate();
+  let attempt = 0;
+  const done = async (job: Job<string>): Promise<void> => void (attempt = job.attempt);
+  await workUntil(jobs, done, () => tango.until(isEmpty(jobs)));
+  assert.is(attempt, 2);
+});
+
+suiteOf('close gives jobs back, and drain waits for them', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const [jobs, its] = [await tango.jobs<string>('jobs'), await other.jobs<string>('jobs')];
+  await jobs.add('x');
+  let begun: Job<string> | undefined;
+  const work = its.work((job) => {
+    begun = job;
+    return once(job.signal, 'abort');
+  });
+  await within(
+    LATEST_MS,
+    'a job',
+    tango.until(() => jobs.stats().running || undefined),
+  );
+  await within(
+    LATEST_MS,
+    'its delivery',
+    tango.until(() => begun),
+  );
+  await its.drain({ timeoutMs: 20 });
+  assert.is(jobs.stats().running, 1);
+  await other.close();
+  await within(LATEST_MS, 'the end of the work', work);
+  assert.ok(String(begun?.signal.reason).includes('the log is closed'));
+  await tango.sync();
+  const [back] = jobs.list('waiting');
+  assert.is(back.attempt, 0);
+  await within(LATEST_MS, 'nothing', jobs.drain());
+  const stop = new AbortController();
+  const idle = jobs.work(() => assert.unreachable(), { signal: stop.signal });
+  await sleep(30);
+  stop.abort();
+  await idle;
+});
+
+suiteOf('jobs outlive their process', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-jobs-'));
+  try {
+    const before = await logs.openWithThreads({ directory });
+    const jobs = await before.jobs<string>('jobs');
+    await jobs.add('a', { key: 'a', backoffMs: 1 });
+    await jobs.add('b', { key: 'b' });
+    await start(before, 'hold', 1);
+    await jobs.drain({ timeoutMs: 1 });
+    await before.close();
+    const after = await logs.openWithThreads({ directory });
+    const again = await after.jobs<string>('jobs');
+    const seen: string[] = [];
+    await workUntil(
+      again,
+      ({ data }) => void seen.push(data),
+      () => after.until(isEmpty(again)),
+    );
+    assert.equal(seen.sort(), ['a', 'b']);
+    await after.close();
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+suiteOf(`every job takes effect once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {
+  const tango = await logs.openWithThreads();
+  const jobs = await tango.jobs<string>('jobs');
+  const done = await tango.map<string, number>('done');
+  const keys = Array.from({ length: JOBS }, (_, i) => `job ${i}`);
+  for (let i = 0; i < JOBS; i += 1000) {
+    const some = keys.slice(i, i + 1000);
+    await Promise.all(some.map((key) => jobs.add('counts', { key, backoffMs: 1, retries: 1000 })));
+  }
+  await jobs.add('fails', { key: 'fails', backoffMs: 1, retries: 3 });
+  const all = [await start(tango, 'count'), await start(tango, 'count')];
+  for (let kill = 0; kill < KILLS; kill++) {
+    const left = JOBS * (1 - (kill + 1) / (KILLS + 1));
+    const hasCome = (): true | undefined => jobs.stats().waiting <= left || undefined;
+    await within(LATEST_MS, 'progress', tango.until(hasCome));
+    await all[kill % 2].terminate();
+    all[kill % 2] = await start(tango, 'count');
+  }
+  await within(10 * LATEST_MS, 'all jobs', tango.until(isEmpty(jobs)));
+  assert.is(done.size, JOBS);
+  for (const [key, times] of done.entries()) assert.is(times, 1, key);
+  assert.equal(
+    jobs.list('failed').map(({ key }) => key),
+    ['fails'],
+  );
+});
+
+suiteOf('bad input is refused before anything is changed', async () => {
+  const tango = await logs.open();
+  const jobs = await tango.jobs<unknown>('jobs');
+  const bad: (() => unknown)[] = [
+    () => jobs.add(1, { key: '' }),
+    () => jobs.add(1, { key: 5 as never }),
+    () => jobs.add(1, { delayMs: -1 }),
+    () => jobs.add(1, { priority: 1.5 }),
+    () => jobs.add(1, { retries: -1 }),
+    () => jobs.add(1, { backoffMs: Number.NaN }),
+    () => jobs.add(1, { everyMs: 5 }),
+    () => jobs.add(1, { key: 'k', everyMs: 0 }),
+    () => jobs.add(1, { delay: 5 } as never),
+    () => jobs.add(() => {}),
+    () => jobs.delete(7 as never),
+    () => jobs.list('done' as never),
+    () => jobs.work('f' as never),
+    () => jobs.work(() => {}, { concurrency: 0 }),
+    () => jobs.drain({ timeoutMs: -1 }),
+  ];
+  const tail = tango.log.tailSync();
+  for (const call of bad) assert.is(await codeOf(call), 'ERR_INVALID_ARGUMENT', `${call}`);
+  assert.is(tango.log.tailSync(), tail);
+  for (const wait of [() => jobs.work(() => {}), () => jobs.drain()]) {
+    assert.is(await codeOf(() => tango.transact(() => void wait())), 'ERR_UNSUPPORTED');
+  }
+});
+
+suiteOf.run();

@@ -1,0 +1,410 @@
+/** objects(), export(), metrics(), events, and the objects on the dashboard, as a program sees them. */
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { inspect } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import type { TangoEvents } from '../../../runtime/log/events.ts';
+import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { Copies } from '../../../runtime/objects/history/copies.ts';
+import type { PastWorld } from '../../../runtime/objects/history/history.ts';
+import { countChanges } from '../../../runtime/stats/object-figures.ts';
+import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
+import { TangoLogMap } from '../../map/tango-log-map.ts';
+import type { ExportOptions, Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const LATEST_MS = 30_000;
+const MARKUP = '"><img src=x>&';
+
+const cases = chosen(suite('watching'));
+const logs = new OpenedLogs({ logBytes: 2 ** 20, actorThreads: 1 });
+const afterwards: (() => unknown)[] = [];
+let etcd: EtcdCluster | undefined;
+let prefixes = 0;
+let placed = 0;
+
+cases.after.each(async () => {
+  await logs.close();
+  for (const end of afterwards.splice(0)) end();
+});
+cases.after(() => etcd?.stop());
+
+async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango, Tango]> {
+  if (place === 'etcd') {
+    etcd ??= await EtcdCluster.start();
+    const options = { link, etcd: { endpoints: etcd.endpoints, prefix: `log${++prefixes}` } };
+    return [await logs.openWithThreads(options), await logs.openWithThreads(options)];
+  }
+  const directory = place === 'disk' && mkdtempSync(join(tmpdir(), 'tangolog-watching-'));
+  if (directory) afterwards.push(() => rmSync(directory, { recursive: true }));
+  const tango = await (directory ? logs.openWithThreads({ link, directory }) : logs.open({ link }));
+  return [tango, await logs.attach(tango)];
+}
+
+/** `other` has views of its own; over etcd it is another process. The short run has the first place. */
+function everywhere(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
+  // On disk and over etcd the links take turns from case to case.
+  const kept = ++placed % 2 === 0 ? 'direct' : 'mailbox';
+  for (const place of ['memory', 'disk', ...(ETCD_VERSION === undefined ? [] : ['etcd'])]) {
+    for (const link of ['direct', 'mailbox'] as const) {
+      if (place !== 'memory' && link !== kept) continue;
+      cases(`${name}: ${place}, ${link}`, async () => {
+        await within(LATEST_MS, name, body(...(await opened(place, link))));
+      });
+      if (!IS_LONG) return;
+    }
+  }
+}
+
+function heard<N extends keyof TangoEvents>(name: N, also = (): unknown => 0): TangoEvents[N][] {
+  const messages: TangoEvents[N][] = [];
+  const hear = (message: unknown): void => {
+    messages.push(message as TangoEvents[N]);
+    also();
+  };
+  subscribe(`tangolog:${name}`, hear);
+  afterwards.push(() => unsubscribe(`tangolog:${name}`, hear));
+  return messages;
+}
+
+async function parsed(lines: AsyncIterable<string>): Promise<Record<string, unknown>[]> {
+  const all = [];
+  for await (const line of lines) all.push(JSON.parse(line));
+  return all;
+}
+
+/** Of a stream, its first event. `words`: without the markup. */
+async function fetched(url: string) {
+  const [response] = (await once(get(url, { agent: false }), 'response')) as [IncomingMessage];
+  let text = '';
+  for await (const part of response.setEncoding('utf8')) {
+    text += part;
+    if (text.startsWith('data: ') && text.endsWith('\n\n')) break;
+  }
+  return { status: response.statusCode, text, words: text.replace(/(?:<[^>]*>|\s)+/g, ' ') };
+}
+
+function shows(url: string, words: RegExp): Promise<void> {
+  return until(`${words} is shown`, async () => words.test((await fetched(url)).words));
+}
+
+/** Leaves `mail` with a job that has failed twice, and one that waits. */
+async function failJob(tango: Tango, error: Error): Promise<void> {
+  const mail = await tango.jobs('mail');
+  await mail.add('private data', { key: 'private key', retries: 1, backoffMs: 1 });
+  await mail.add(MARKUP, { key: MARKUP, delayMs: 3_600_000 });
+  const stop = new AbortController();
+  const work = mail.work(() => Promise.reject(error), { signal: stop.signal });
+  await tango.until(() => mail.stats().failed || undefined);
+  stop.abort();
+  await work;
+}
+
+async function startWorker(tango: Tango, what: 'hold' | 'count'): Promise<Worker> {
+  const workerData = { handle: tango.handle, what, concurrency: 1 };
+  const file = new URL(`../jobs/jobs-worker${extname(import.meta.url)}`, import.meta.url);
+  const worker = new Worker(file, { workerData });
+  await within(LATEST_MS, 'a worker', once(worker, 'message'));
+  return worker;
+}
+
+everywhere('objects() and metrics() have what other threads did', async (tango, other) => {
+  const [checkpoints, failures] = [heard('checkpoint'), heard('job-failed')];
+  await tango.map('a"\\\n');
+  await (await other.map('a"\\\n')).set(1, 'x'.repeat(1000));
+  const error = new Error('refused');
+  await failJob(other, error);
+  const failure = { object: 'mail', key: 'private key', error };
+  assert.equal(failures, [
+    { ...failure, attempt: 1, retriesLeft: 1 },
+    { ...failure, attempt: 2, retriesLeft: 0 },
+  ]);
+  await (await other.lock('no object')).acquire();
+  await other.counter('dropped');
+  await other.drop('dropped');
+  await until('the sizes', async () => (await tango.objects()).every(({ bytes }) => bytes > 0));
+  const [{ bytes }, { bytes: ofJobs }] = await tango.objects();
+  assert.equal(await tango.objects(), [
+    { object: 'a"\\\n', class: 'map', bytes, elements: 1 },
+    { object: 'mail', class: 'jobs', bytes: ofJobs },
+  ]);
+  assert.ok(bytes > 1000 && bytes < 1100, `bytes=${bytes}`);
+  const position = await other.checkpoint();
+  await tango.objects();
+  const { memory, attached } = tango.stats();
+  assert.ok(memory.used > bytes && memory.used < memory.limit);
+  assert.equal(checkpoints, [{ position, bytes: memory.used, ms: checkpoints[0].ms }]);
+  await tango.jobs('mail');
+  const lines = tango.metrics().split('\n');
+  for (const line of [
+    `memory_used_bytes ${memory.used}`,
+    `memory_limit_bytes ${memory.limit}`,
+    `threads ${attached}`,
+    'jobs{object="mail",state="waiting"} 1',
+    'jobs{object="mail",state="running"} 0',
+    'jobs{object="mail",state="failed"} 1',
+    String.raw`object_elements{object="a\"\\\n",class="map"} 1`,
+  ]) {
+    assert.ok(lines.includes(`tangolog_${line}`), line);
+  }
+  assert.match(tango.metrics(), /^tangolog_appends_total [1-9]/m);
+  await tango.close();
+  for (const call of [() => tango.objects(), () => tango.metrics(), () => parsed(tango.export())]) {
+    assert.is(await codeOf(call), 'ERR_CLOSED');
+  }
+});
+
+cases('metrics() has the 100 largest objects', async () => {
+  const tango = await logs.open();
+  for (let i = 0; i < 100; i++) await tango.set(`empty ${i}`);
+  await (await tango.queue('queue')).push(1);
+  await (await tango.namespace('nodes')).create('/a', 1);
+  const lines = tango.metrics().match(/(?<=^tangolog_object_elements).*/gm) ?? [];
+  assert.is(lines.length, 100);
+  assert.is(lines[0], '{object="nodes",class="namespace"} 2');
+  assert.is(lines[1], '{object="queue",class="queue"} 1');
+});
+
+everywhere('an export is of one moment, and holds nothing in the log', async (tango, other) => {
+  const plain = await other.map('plain');
+  const inLog = await other.map('in log', { values: 'log' });
+  await Promise.all([plain.set('k', 1n), inLog.set('k', 'old'), inLog.set('l', 'older')]);
+  const lines = tango.export()[Symbol.asyncIterator]();
+  assert.match((await lines.next()).value, /^\{"tangolog":2,"logBytes":1048576,.*\}\n$/);
+  await Promise.all([plain.clear(), inLog.clear(), other.counter('later')]);
+  const covered = await other.checkpoint();
+  await other.forget(covered);
+  const { sequencer } = new LogMemory(tango.handle.buffers);
+  await until('the trim', () => sequencer.trimMark() >= covered);
+  assert.equal(await parsed({ [Symbol.asyncIterator]: () => lines }), [
+    { object: 'plain', class: 'map', key: 'k', value: { $bigint: '1' } },
+    { object: 'in log', class: 'log-map', key: 'k', value: 'old' },
+    { object: 'in log', class: 'log-map', key: 'l', value: 'older' },
+    { tangolog: 2, end: true, lines: 3 },
+  ]);
+  assert.is(tango.stats().views.objects, 0);
+});
+
+if (IS_LONG) {
+  everywhere('an export has whole transactions while threads are killed', async (tango, other) => {
+    const jobs = await other.jobs('jobs');
+    for (let added = 300; added <= 600; added += 300) {
+      const worker = await startWorker(other, 'count');
+      await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
+      const trim = async (): Promise<void> => other.forget(await other.checkpoint());
+      for (const meanwhile of [trim, () => worker.terminate()]) {
+        const [lines] = await Promise.all([parsed(tango.export()), meanwhile()]);
+        // Each key is a job, or is done.
+        const keys = lines.flatMap(({ key }) => key ?? []);
+        assert.equal([keys.length, new Set(keys).size], [added, added]);
+      }
+    }
+  });
+}
+
+cases('an export that trims overtake begins again, and at last holds the log', async () => {
+  const tango = await logs.open({ logBytes: 2 ** 22 });
+  const other = await logs.attach(tango);
+  const map = await other.map('map', { values: 'log' });
+  await Promise.all(Array.from({ length: 20 }, (_, i) => map.set(i, i)));
+  const { views, sequencer, threads } = new LogMemory(tango.handle.buffers);
+  const isHeld = (): boolean => views.lowestHold(threads.count, () => true) < Infinity;
+  const junk = await other.register('junk');
+  const { world } = tango as unknown as { world: PastWorld };
+  const holds: boolean[] = [];
+  const copies = new Copies(world, { typeOf: () => TangoLogMap, hasValues: true });
+  const [{ id }] = await copies.follow((all) => {
+    holds.push(isHeld());
+    const tail = other.log.tailSync();
+    world.client.outside(() => {
+      while (!holds.at(-1) && sequencer.trimMark() <= tail)
+        junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
+    });
+    return all.filter(({ name }) => name === 'map');
+  });
+  assert.equal([...holds, isHeld()], [false, false, true, false]);
+  assert.equal([...(copies.view(id)!.object as TangoLogMap)], [...map]);
+});
+
+cases('an export has the chosen objects, or is refused before its first line', async () => {
+  class Places extends TangoObject {
+    apply(): void {}
+    checkpoint(): void {}
+    restore(): void {}
+    override references(): [] {
+      return [];
+    }
+  }
+  const tango = await logs.open();
+  await tango.object(Places, 'places');
+  void (await tango.counter('count')).add(2);
+  const lines = await parsed(tango.export({ objects: ['count', 'count'] }));
+  assert.equal(lines.slice(1, -1), [{ object: 'count', class: 'counter', value: 2 }]);
+  const first = (options: unknown) => () =>
+    tango
+      .export(options as ExportOptions)
+      [Symbol.asyncIterator]()
+      .next();
+  assert.is(await codeOf(first({})), 'ERR_UNSUPPORTED');
+  for (const options of [
+    null,
+    { object: [] },
+    ...['count', [1], ['none']].map((objects) => ({ objects })),
+  ]) {
+    assert.is(await codeOf(first(options)), 'ERR_INVALID_ARGUMENT');
+  }
+});
+
+everywhere('a conflict is counted and told, and subscribers may use the log', async (tango) => {
+  const [map, told] = [await tango.map('map'), await tango.counter('told')];
+  const theirs = await (await logs.attach(tango)).map('map');
+  const conflicts = heard('conflict', () => told.addSync(1));
+  let attempts = 0;
+  await tango.transact(() => {
+    map.setSync('to', map.get('from') ?? 0);
+    if (++attempts === 1) theirs.setSync('from', 1);
+  });
+  assert.equal(conflicts, [{ attempt: 1, reads: [{ object: 'map', key: 'from' }] }]);
+  assert.is(told.value, 1);
+  assert.match(tango.metrics(), /^tangolog_conflicts_total 1$/m);
+});
+
+cases('each call that is refused for lack of room is told once', async () => {
+  const tango = await logs.open();
+  const full = heard('full');
+  const map = await tango.map('map');
+  const large = 'x'.repeat(2 ** 20);
+  const calls = [
+    () => map.set(0, large),
+    () => map.setSync(0, large),
+    () => tango.transact(() => map.setSync(0, large)),
+    async () => {
+      for (;;) await tango.log.append(new Uint8Array(30_000));
+    },
+  ];
+  for (const call of calls) {
+    assert.is(await codeOf(call), 'ERR_LOG_FULL');
+    assert.equal(
+      full.splice(0).map(({ error }) => error.code),
+      ['ERR_LOG_FULL'],
+    );
+  }
+});
+
+cases('a session that has expired is told, and one that is closed is not', async () => {
+  const tango = await logs.open();
+  const expired = heard('session-expired');
+  const lock = await tango.lock('lock');
+  const hold = await lock.acquire();
+  const writer = lock.holder?.writer;
+  const { views, sizes } = new LogMemory(tango.handle.buffers);
+  views.endSession(sizes.actorThreads, views.beats(sizes.actorThreads));
+  await hold.release();
+  await lock.acquire();
+  await tango.close();
+  assert.equal(expired, [{ writer }]);
+});
+
+inLongRun(cases)('deaths are told: of a job once, of the log in each thread', async () => {
+  const tango = await logs.openWithThreads({ actorThreads: 2 });
+  const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
+  const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+  await both[0].add('x', { key: 'k' });
+  const worker = await startWorker(tango, 'hold');
+  for (const jobs of both) assert.is(jobs.stats().running, 1);
+  await worker.terminate();
+  await until('the failure', () => failures.length > 0);
+  await tango.kill('sequencer');
+  const ofNow = () => epochs.filter(({ epoch }) => epoch === tango.stats().log.epoch);
+  await until('the new epoch', () => ofNow().length === 2);
+  const told = failures.map(({ key, error }) => `${key} ${error}`);
+  assert.equal(told, ['k Error: the thread that ran it has ended']);
+});
+
+everywhere('the dashboard follows objects that its thread has not opened', async (tango, other) => {
+  const map = await other.map('users');
+  await map.set('ann', 1);
+  await failJob(other, new Error('refused'));
+  const lock = await other.lock('leader');
+  const hold = await lock.acquire();
+  const next = lock.acquire();
+  const { url, dataUrl } = await tango.dashboard();
+  const { cluster } = other.stats();
+  const thread = tango.handle.buffers.sizes.actorThreads + 1;
+  const holder = cluster ? `process ${cluster.process}` : `thread ${thread}`;
+  await shows(url, new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* leader ${holder} token 1 1 `));
+  await shows(dataUrl, /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2/);
+  await hold.release();
+  await (await next).release();
+  await other.drop('mail');
+  await map.set('bob', 2, { ttlMs: 3_600_000 });
+  await other.forget(await other.checkpoint());
+  await shows(url, /users map 2 \d+ B .*There are no jobs.*No lock is held/);
+  await shows(`${dataUrl}entries?map=users`, /bob\S+ 2 until 2.* UTC 1 to 2 of 2/);
+  assert.is(tango.stats().views.objects, 0);
+});
+
+cases('changes are counted by object, in transactions and in parts too', async () => {
+  const tango = await logs.open();
+  const [a, b] = [await tango.map('a'), await tango.map('b')];
+  const { world } = tango as unknown as { world: PastWorld };
+  const countsOf = async (change: () => unknown): Promise<number[]> => {
+    const from = tango.log.tailSync();
+    await change();
+    return [...(await world.run(countChanges(world, from, tango.log.tailSync()))).values()];
+  };
+  assert.equal(await countsOf(() => Promise.all([a.set(1, 1), a.set(2, 1), b.set(1, 1)])), [2, 1]);
+  assert.equal(await countsOf(() => tango.transact(() => [a.clearSync(), b.clearSync()])), [1, 1]);
+  assert.equal(await countsOf(() => a.set(1, 'x'.repeat(70_000))), [1]);
+  assert.equal(await countsOf(() => Array.from({ length: 512 }, (_, i) => b.setSync(0, i))), [512]);
+});
+
+cases('the dashboard shows data only with its secret, and text as text', async () => {
+  const tango = await logs.open();
+  await (await tango.map(MARKUP)).set(`private ${MARKUP}`, { [MARKUP]: `\u202e${MARKUP}` });
+  await (await tango.lock(MARKUP)).acquire();
+  await failJob(tango, new Error(`private ${MARKUP}`));
+  const dashboard = await tango.dashboard();
+  const { url, dataUrl } = dashboard;
+  const secret = dataUrl.slice(url.length, -1);
+  const entries = `entries?${new URLSearchParams({ map: MARKUP, find: MARKUP })}`;
+  await shows(dataUrl, /private key/);
+  for (const path of ['', 'events', entries]) {
+    const { text } = await fetched(`${dataUrl}${path}`);
+    assert.match(text, 'private &quot;&gt;&lt;img src=x&gt;&amp;');
+    assert.not.match(text, /<img|\u202e/);
+  }
+  const foreign = new URL((await tango.dashboard()).dataUrl).pathname.slice(1);
+  for (const path of ['', 'events', 'figures', entries, foreign, `${foreign}${entries}`]) {
+    assert.not.match((await fetched(`${url}${path}`)).text, new RegExp(`private|<img|${secret}`));
+  }
+  assert.not.match(`${inspect(dashboard)}${JSON.stringify(dashboard)}`, secret);
+});
+
+cases('the dashboard has the entries of a map in pages, and finds keys', async () => {
+  const tango = await logs.open();
+  const map = await (await logs.attach(tango)).map('map', { values: 'log' });
+  await Promise.all(Array.from({ length: 100 }, (_, i) => map.set(i, -i)));
+  await tango.set('set');
+  const { dataUrl } = await tango.dashboard();
+  const page = (query: string) => fetched(`${dataUrl}entries?${query}`);
+  assert.match((await page('map=map')).words, / 49 -49 1 to 50 of 100 next $/);
+  assert.match((await page('map=map&from=50')).words, /value 50 .* previous 51 to 100 of 100 $/);
+  assert.match((await page('map=map&find=77')).words, /value 77 -77 1 to 1 found among 100 $/);
+  for (const query of ['map=set', 'map=none', 'map=%', 'map=map&from=-1', '']) {
+    assert.is((await page(query)).status, 404, query);
+  }
+});
+
+cases.run();

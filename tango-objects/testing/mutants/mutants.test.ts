@@ -1,0 +1,24 @@
+/** The test of the tests: each rule is broken in a copy of the compiled sources, and a test has to see it. */
+import { suite } from 'uvu';
+import { JOURNAL_MUTANTS } from '../../../runtime/journal/testing/journal-mutants.ts';
+import { LOG_MUTANTS } from '../../../runtime/testing/log-mutants.ts';
+import { RECOVERY_MUTANTS } from '../../../runtime/testing/recovery-mutants.ts';
+import { testMutants } from '../../../runtime/testing/simulation/mutant-copy.ts';
+import { ANOMALY_MUTANTS } from '../anomalies/anomaly-mutants.ts';
+import { COMMIT_MUTANTS } from './commit-mutants.ts';
+import { WATCHING_MUTANTS } from './monitoring-mutants.ts';
+import { NOTICE_MUTANTS } from './notice-mutants.ts';
+import { OBJECT_MUTANTS } from './object-mutants.ts';
+
+const mutants = suite('mutants');
+testMutants(mutants, [
+  ...COMMIT_MUTANTS,
+  ...LOG_MUTANTS,
+  ...RECOVERY_MUTANTS,
+  ...ANOMALY_MUTANTS,
+  ...JOURNAL_MUTANTS,
+  ...NOTICE_MUTANTS,
+  ...OBJECT_MUTANTS,
+  ...WATCHING_MUTANTS,
+]);
+mutants.run();

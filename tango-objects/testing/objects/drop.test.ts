@@ -1,0 +1,214 @@
+/** Objects that end: Tango.drop. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { nextIn } from '../../../runtime/objects/records/record.ts';
+import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
+
+const OBJECTS = amount('OBJECTS', { short: 100, long: 1500 });
+const LATEST_MS = 20_000;
+const drop = chosen(suite('drop'));
+const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
+
+drop.after.each(() => logs.close());
+
+drop('an object ends for every thread, and its name may be given again', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const map = await tango.map<string, number>('name');
+  const same = await other.map<string, number>('name');
+  const blind = await (await logs.attach(tango)).map<string, number>('name');
+  await map.set('k', 1);
+  assert.is(same.get('k'), 1);
+  assert.is(await tango.drop('name'), true);
+  assert.is(await other.drop('name'), false, 'there is none any more');
+  // Who only writes has not read of it.
+  assert.is(await codeOf(() => blind.set('k', 2)), 'ERR_DROPPED');
+  for (const one of [map, same, blind]) {
+    const ways = [
+      () => one.get('k'),
+      () => one.size,
+      () => one.set('k', 2),
+      () => one.setSync('k', 2),
+      () => one.update('k', () => 2),
+    ];
+    for (const way of ways) assert.is(await codeOf(way), 'ERR_DROPPED', String(way));
+  }
+  assert.is(await codeOf(() => other.transact(() => same.setSync('k', 3))), 'ERR_DROPPED');
+  const counter = await other.counter('name');
+  await counter.add(5);
+  assert.is((await tango.counter('name')).value, 5);
+  assert.is(await codeOf(() => same.get('k')), 'ERR_DROPPED', 'it is another object');
+});
+
+drop('bad names, names of nothing, and bodies of transactions', async () => {
+  const tango = await logs.open();
+  const map = await tango.map('m');
+  for (const name of [5, undefined, 'x'.repeat(1025)]) {
+    assert.is(await codeOf(() => tango.drop(name as string)), 'ERR_INVALID_ARGUMENT');
+  }
+  const tail = tango.log.tailSync();
+  assert.is(await tango.drop('nothing'), false);
+  assert.is(tango.log.tailSync(), tail, 'nothing is appended for it');
+  const hold = await (await tango.lock('m')).acquire();
+  assert.is(await codeOf(() => tango.transact(() => void tango.drop('m'))), 'ERR_UNSUPPORTED');
+  assert.is(await tango.drop('m'), true);
+  assert.ok(hold.isHeld, 'a lock of that name is something else');
+  assert.is(await codeOf(() => map.get('k')), 'ERR_DROPPED');
+});
+
+inLongRun(drop)('costs nothing from then on, however many there were', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const kept = await tango.map<string, string>('kept');
+  await kept.set('k', 'v');
+  let [objects, streams] = [0, 0];
+  for (let i = 0; i < OBJECTS; i++) {
+    const map = await (i % 2 === 0 ? tango : other).map<string, string>(`order ${i}`);
+    await map.set('k', 'x'.repeat(500));
+    assert.is(await tango.drop(`order ${i}`), true);
+    if (i === 10) {
+      await tango.checkpoint();
+      objects = tango.stats().views.objects;
+      streams = tango.stats().log.streams;
+    }
+  }
+  assert.is(tango.stats().views.objects, objects);
+  assert.is(tango.stats().log.streams, streams);
+  assert.is(kept.get('k'), 'v');
+  await tango.forget(await tango.checkpoint());
+  const late = await logs.attach(tango);
+  assert.is((await late.map<string, string>('kept')).get('k'), 'v');
+});
+
+inLongRun(drop)(
+  'makes room in a full log, also from a thread that does not have the object',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const fill = async (): Promise<number> => {
+      const map = await tango.map<number, string>('m');
+      for (let i = 0; ; i++) {
+        if ((await codeOf(() => map.set(i, 'x'.repeat(5000)))) === 'ERR_LOG_FULL') return i;
+      }
+    };
+    const most = await fill();
+    assert.is(await other.drop('m'), true);
+    assert.ok((await fill()) > most / 2);
+  },
+);
+
+drop('an object may be dropped while a checkpoint is written', async () => {
+  const tango = await logs.open({ logBytes: 16 * 2 ** 20, link: LINKS.at(-1) });
+  const large = await tango.map<number, string>('large');
+  const kept = await tango.map<string, number>('kept');
+  await kept.set('k', 1);
+  await tango.transact(() => {
+    for (let i = 0; i < 5000; i++) large.setSync(i, 'x'.repeat(50));
+  });
+  const written = tango.checkpoint();
+  assert.is(await tango.drop('large'), true);
+  await written;
+  const late = await logs.attach(tango);
+  assert.is((await late.map<string, number>('kept')).get('k'), 1);
+  assert.is((await late.map<number, string>('large')).size, 0);
+});
+
+drop('history and feeds have it as it was', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<string, number>('m');
+  await map.set('k', 1);
+  const before = await tango.sync();
+  await tango.drop('m');
+  const counter = await tango.counter('m');
+  await counter.add(7);
+  const other = await logs.attach(tango);
+  assert.is((await (await other.at(before)).map<string, number>('m')).get('k'), 1);
+  const told: unknown[] = [];
+  const to = await tango.sync();
+  for await (const { updates } of other.changes({ from: 0, to, objects: ['m'] })) {
+    told.push(...updates.map(({ operation }) => operation));
+  }
+  assert.equal(told, [{ set: 'k', value: 1 }, 7]);
+});
+
+drop('a transaction that has read it and commits afterwards begins again', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<string, number>('m');
+  const sum = await tango.counter('sum');
+  await map.set('k', 1);
+  const client = logs.add(await attachScripted(tango.handle));
+  const snapshot = await tango.sync();
+  await tango.drop('m');
+  const stale = (object: number) =>
+    commitOf(snapshot, readOf(object, 'k'), updateOf(FIRST_OBJECT_ID + 1, 10));
+  client.write(stale(FIRST_OBJECT_ID));
+  assert.is(sum.value, 0);
+  // An id with a generation.
+  const next = await tango.map<string, number>('m');
+  await next.set('k', 1);
+  client.write(stale(nextIn(FIRST_OBJECT_ID) as number));
+  assert.is(sum.value, 0, 'the next one in its stream is another object, and was changed as well');
+  client.write(updateOf(FIRST_OBJECT_ID, 'no operation of a map'));
+  assert.is(next.get('k'), 1, 'what comes late is of no object');
+});
+
+drop('a thread that a checkpoint brings past the drop learns of it', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const far = await other.map<string, number>('m');
+  await (await tango.map<string, number>('m')).set('k', 1);
+  await tango.drop('m');
+  await tango.forget(await tango.checkpoint());
+  assert.is(await codeOf(() => far.get('k')), 'ERR_DROPPED');
+  assert.is((await other.counter('m')).value, 0);
+});
+
+drop('a wait for something in it is told', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const queue = await other.queue<number>('q');
+  const nodes = await other.namespace('n');
+  nodes.createSync('/e', 1, { ephemeral: true });
+  const waits = [codeOf(() => queue.take()), codeOf(() => nodes.watchOnce('/x', 'exists'))];
+  await tango.drop('q');
+  await tango.drop('n');
+  const codes = await within(LATEST_MS, 'the end', Promise.all(waits));
+  assert.equal(codes, ['ERR_DROPPED', 'ERR_DROPPED']);
+  assert.equal((await other.namespace('n')).children('/'), []);
+});
+
+drop('a thread that opens it meanwhile has the one that the name stands for', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  for (let i = 0; i < 100; i++) {
+    const [first] = await Promise.all([
+      other.map<string, number>('m'),
+      tango.drop('m'),
+      tango.map<string, number>('m'),
+    ]);
+    // It may have been dropped just after.
+    if ((await codeOf(() => first.set('k', i))) === 'ERR_DROPPED') continue;
+    assert.is((await other.map<string, number>('m')).get('k'), i);
+    assert.is((await tango.map<string, number>('m')).get('k'), i);
+  }
+});
+
+drop('what a log map keeps in the log may be trimmed afterwards', async () => {
+  const tango = await logs.open({ compaction: false });
+  const map = await tango.map<number, string>('m', { values: 'log' });
+  for (let i = 0; i < 10; i++) await map.set(i, 'x'.repeat(100));
+  await tango.checkpoint();
+  await tango.forget(await tango.sync());
+  assert.is(map.get(0), 'x'.repeat(100), 'until then it stays');
+  await tango.drop('m');
+  const covered = await tango.checkpoint();
+  await tango.forget(covered);
+  assert.is(await codeOf(() => tango.at(covered - 2)), 'ERR_TRIMMED');
+});
+
+drop.run();

@@ -1,0 +1,94 @@
+/** No call waits for ever for a log that has ended, however its owner has ended. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { someOf } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { attach, open } from '../../tango.ts';
+import type { BlockingCall, Ending, EndingData } from './ending-owner-worker.ts';
+
+const ENTRY = new URL(`./ending-owner-worker${extname(import.meta.url)}`, import.meta.url);
+const DEADLINE_MS = 30_000;
+
+type Case = [Ending | 'terminate', BlockingCall, OpenOptions & { readonly isOnDisk?: true }];
+
+const CASES: readonly Case[] = [
+  ['terminate', 'setSync', { isOnDisk: true }],
+  ['terminate', 'setSync', { isOnDisk: true, durability: 'later' }],
+  ['terminate', 'trimSync', { isOnDisk: true, durability: 'later' }],
+  ['throw', 'appendSync', { isOnDisk: true, link: 'mailbox' }],
+  ['exit', 'transactSync', { isOnDisk: true }],
+  ['return', 'transactSync', { link: 'mailbox' }],
+  ['terminate', 'setSync', {}],
+  // These appends need no other thread, and would fit into the log for minutes.
+  ['terminate', 'slowAppendSync', {}],
+  ['close', 'transactSync', { isOnDisk: true }],
+];
+
+const endingOwner = suite('an owner that ends');
+
+for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
+  const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;
+  endingOwner(`by ${ending} ends a loop of ${call} in another thread, ${where}`, async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+    const workers: Worker[] = [];
+    const start = (workerData: EndingData): Worker => {
+      workers.push(new Worker(ENTRY, { workerData }));
+      return workers[workers.length - 1];
+    };
+    try {
+      const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
+      const owner = start({ options });
+      const [handle] = await once(owner, 'message');
+      const blocked = start({ handle, call });
+      await once(blocked, 'message');
+      const reported = once(blocked, 'message');
+      owner.on('error', () => {});
+      if (ending === 'terminate') await owner.terminate();
+      else owner.postMessage(ending);
+      const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
+      assert.equal(codes, Array(4).fill('ERR_CLOSED'));
+    } finally {
+      await Promise.all(workers.map((worker) => worker.terminate()));
+      rmSync(directory, { recursive: true });
+    }
+  });
+}
+
+// Node reports a closed socket in steps, and a call may block between any two of them.
+endingOwner('ends a blocking call whenever the event loop of its thread last turned', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+  const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
+  const [handle] = await once(owner, 'message');
+  const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
+  try {
+    const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
+    const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
+    await owner.terminate();
+    for (const [gate] of gates) gate[0] = 1;
+    const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
+    assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
+  } finally {
+    await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
+    rmSync(directory, { recursive: true });
+  }
+});
+
+endingOwner('aborts the signals of the locks that other threads hold', async () => {
+  const tango = await open({ logBytes: 2 ** 20 });
+  const other = await attach(tango.handle);
+  const [first, second] = [await other.lock('first'), await other.lock('second')];
+  const [{ signal }, unasked] = [await first.acquire(), await second.acquire()];
+  const aborted = once(signal, 'abort');
+  await tango.close();
+  await within(DEADLINE_MS, 'the abort', aborted);
+  assert.equal([signal.reason.code, unasked.signal.aborted], ['ERR_SESSION_EXPIRED', true]);
+  await other.close();
+});
+
+endingOwner.run();

@@ -1,0 +1,239 @@
+/** A thread that has lost its session learns it before it does harm: LockHold. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { extname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { within } from '../../../shared-memory/testing/within.ts';
+import { ViewTable } from '../../../shared-memory/view-table.ts';
+import type { Tango } from '../../tango.ts';
+import { chosen } from '../support/chosen-cases.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { attachScripted } from '../support/scripted-tango.ts';
+
+const LATEST_MS = 20_000;
+const STOPPED_PROCESS = new URL(
+  `./stopped-process-worker${extname(import.meta.url)}`,
+  import.meta.url,
+);
+const expired = chosen(suite('expired sessions'));
+const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
+
+expired.after.each(() => logs.close());
+
+/** Ends the client's session, as others do that find that its thread stands, and die before they tell. */
+async function expiryOf(tango: Tango): Promise<() => void> {
+  const { threads, views } = new LogMemory(tango.handle.buffers);
+  const { session } = await tango.namespace('to know the session');
+  const places = Array.from({ length: threads.count }, (_, thread) => thread);
+  const own = places.find((one) => threads.incarnation(one) === incarnationOf(session ?? 0));
+  assert.ok(own);
+  return () => void assert.ok(views.endSession(own, views.beats(own)));
+}
+
+async function opened(options = {}): Promise<{ tango: Tango; expire(): void }> {
+  const tango = await logs.open(options);
+  return { tango, expire: await expiryOf(tango) };
+}
+
+async function beats(tango: Tango): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 120));
+  await tango.sync();
+}
+
+expired('the next change is refused, once, of whatever kind it is', async () => {
+  const { tango, expire } = await opened();
+  const lock = await tango.lock('l');
+  const map = await tango.map<string, number>('map');
+  const logMap = await tango.map<string, number>('log map', { values: 'log' });
+  const queue = await tango.queue<number>('queue');
+  const nodes = await tango.namespace('nodes');
+  const ways: (() => unknown)[] = [
+    () => map.set('k', 1),
+    () => map.setSync('k', 1),
+    () => map.update('k', () => 1),
+    () => logMap.set('k', 1),
+    () => queue.push(1),
+    () => queue.shiftSync(),
+    () => nodes.create('/e', 1, { ephemeral: true, sequential: true }),
+    () => tango.transact(() => map.setSync('k', 2)),
+    () => tango.transactSync(() => map.setSync('k', (map.get('k') ?? 0) + 1)),
+    () => lock.tryAcquire(),
+    () => lock.tryAcquireSync(),
+    () => tango.counter(`new ${Math.random()}`),
+  ];
+  for (const way of ways) {
+    const hold = await (await tango.lock('held')).acquire();
+    expire();
+    assert.is(await codeOf(way), 'ERR_SESSION_EXPIRED', String(way));
+    assert.is(await codeOf(way), 'none', String(way));
+    assert.is(hold.isHeld, false);
+    assert.is(await hold.release(), false);
+  }
+});
+
+for (const who of ['another thread', 'the thread itself']) {
+  expired(`${who} finds out after a death before the notice`, async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const theirs = await other.lock('l');
+    const counter = await tango.counter('c');
+    const hold = await (await tango.lock('l')).acquire();
+    const { session } = await tango.namespace('to know the session');
+    const { threads } = new LogMemory(tango.handle.buffers);
+    // It raises no notice.
+    const views = new ViewTable(tango.handle.buffers.views);
+    const places = Array.from({ length: threads.count }, (_, thread) => thread);
+    const own = places.find((one) => threads.incarnation(one) === incarnationOf(session ?? 0));
+    for (let i = 0; i < 3; i++) counter.addSync(1);
+    assert.ok(own !== undefined && views.endSession(own, views.beats(own)));
+    const notices = threads.notices();
+    if (who === 'another thread') {
+      assert.ok((await theirs.acquire()).isHeld);
+      assert.ok(threads.notices() > notices, 'a thread that was blocked looks again');
+    } else assert.not(hold.isHeld);
+    assert.is(await codeOf(() => counter.addSync(1)), 'ERR_SESSION_EXPIRED');
+    assert.is(counter.addSync(1), 4);
+  });
+}
+
+expired('what was changed before the thread could know is refused with it', async () => {
+  const { tango, expire } = await opened();
+  const map = await tango.map<string, number>('map');
+  const hold = await (await tango.lock('l')).acquire();
+  const made = [map.set('a', 1), map.set('b', 1)];
+  const released = hold.release();
+  // A long computation in the same turn.
+  expire();
+  const codes = await Promise.all(made.map((one) => codeOf(() => one)));
+  assert.equal(codes, ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED']);
+  assert.is(await released, false);
+  assert.equal([...map.keys()], []);
+  await map.set('c', 1);
+});
+
+expired('a transaction that was called before is refused, however late its body runs', async () => {
+  const { tango, expire } = await opened({ link: 'mailbox' });
+  const map = await tango.map<string, number>('map');
+  await (await tango.lock('l')).acquire();
+  void map.set('a', 1).catch(() => {});
+  const late = tango.transact(() => map.setSync('b', 1));
+  expire();
+  assert.is(await codeOf(() => late), 'ERR_SESSION_EXPIRED');
+  assert.is(map.has('b'), false);
+});
+
+expired('what is granted afterwards belongs to the next session, and stays', async () => {
+  const { tango, expire } = await opened({ sessionTimeoutMs: 200 });
+  const other = await logs.attach(tango);
+  const [one, two] = [await tango.lock('one'), await tango.lock('two')];
+  const nodes = await tango.namespace('nodes');
+  const seen = await other.lock('one');
+  await one.acquire();
+  nodes.createSync('/e', 1, { ephemeral: true });
+  expire();
+  assert.is(await codeOf(() => two.acquire()), 'ERR_SESSION_EXPIRED');
+  const hold = await two.acquire();
+  nodes.createSync('/f', 1, { ephemeral: true });
+  const free = async (): Promise<void> => {
+    while (seen.holder !== undefined) await beats(other);
+  };
+  await within(LATEST_MS, 'others say in the log what has ended', free());
+  await beats(tango);
+  assert.ok(hold.isHeld);
+  assert.equal(nodes.children('/'), ['f']);
+});
+
+expired('what was asked for by a session that has ended just then is asked for again', async () => {
+  const tango = await logs.open({ sessionTimeoutMs: 200 });
+  await tango.lock('l');
+  const client = logs.add(await attachScripted(tango.handle));
+  const lock = await client.lock('l');
+  const expire = await expiryOf(client);
+  for (const way of [() => lock.acquire(), () => lock.tryAcquire()]) {
+    // AFTER the thread has looked whether its session goes on.
+    client.aroundAppend(FIRST_OBJECT_ID, { before: expire });
+    let hold = await way();
+    // In its own way, until a thread has said in the log that the first session has ended.
+    while (hold === undefined) hold = await way();
+    await beats(client);
+    assert.ok(hold.isHeld);
+    await hold.release();
+  }
+});
+
+expired('a signal tells of a lock that is lost, and not of one that is released', async () => {
+  const { tango, expire } = await opened();
+  const names = ['asked', 'released', 'transact', 'late', 'lost'];
+  const locks = await Promise.all(names.map((name) => tango.lock(name)));
+  const [asked, released, transact, late, lost] = await Promise.all(
+    locks.map((lock) => lock.acquire()),
+  );
+  const signals = [asked, released, transact].map(({ signal }) => signal);
+  const heard = once(signals[0], 'abort');
+  await released.release();
+  tango.transactSync(() => transact.releaseSync());
+  expire();
+  assert.ok(late.signal.aborted, 'at once, though no thread has looked before');
+  await within(LATEST_MS, 'the signal', heard);
+  assert.equal(
+    signals.map(({ aborted }) => aborted),
+    [true, false, false],
+  );
+  const { reason } = signals[0];
+  assert.ok(reason instanceof TangoError && reason.code === 'ERR_SESSION_EXPIRED');
+  await lost.release();
+  assert.ok(lost.signal.aborted, 'also after it was given back in vain');
+  assert.is(released.signal.aborted, false);
+});
+
+expired(
+  'a thread that has lost nothing, or has heard of all of it, is refused nothing',
+  async () => {
+    const { tango, expire } = await opened();
+    const other = await logs.attach(tango);
+    const map = await tango.map<string, number>('map');
+    const lock = await tango.lock('l');
+    const others = await (await other.lock('l')).acquire();
+    const waits = lock.acquire();
+    while (lock.waiting === 0) await tango.sync();
+    expire();
+    await map.set('a', 1);
+    await others.release();
+    const hold = await within(LATEST_MS, 'it asks again', waits);
+    assert.ok(hold.isHeld);
+    expire();
+    assert.is(await hold.release(), false);
+    await map.set('b', 1);
+  },
+);
+
+inLongRun(expired)('a process that is stopped as a whole loses nothing', async () => {
+  const child = spawn(process.execPath, [fileURLToPath(STOPPED_PROCESS)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const said = async (): Promise<string> => {
+    const [data] = await within(LATEST_MS, 'a word', once(child.stdout, 'data'));
+    return String(data).trim();
+  };
+  try {
+    assert.is(await said(), 'held by 1');
+    child.kill('SIGSTOP');
+    await new Promise((resolve) => setTimeout(resolve, 1500));
+    child.kill('SIGCONT');
+    // Others would have noticed by then.
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    child.stdin.write('go on');
+    assert.is(await said(), 'held by 1');
+  } finally {
+    child.kill('SIGKILL');
+  }
+});
+
+expired.run();

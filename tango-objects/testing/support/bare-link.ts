@@ -1,0 +1,53 @@
+/** What views want of a thread's link, for a client of a test log: no disk, no event loop, no mailboxes. */
+import type { LogClient } from '../../../runtime/log/log-client.ts';
+import { OpenGate } from '../../../runtime/log/open-gate.ts';
+import type { Procedure } from '../../../runtime/log/procedure.ts';
+import { Settled } from '../../../runtime/log/settled.ts';
+import type { ViewsLink } from '../../../runtime/objects/playback/thread-context.ts';
+import { Views } from '../../../runtime/objects/views.ts';
+import { assert } from '../../../shared-memory/assert.ts';
+import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
+
+const nothing = (): undefined => {};
+
+export class BareLink implements ViewsLink {
+  readonly client: LogClient;
+  readonly thread: ThreadIndex;
+  readonly kept = undefined;
+  readonly keptFor = nothing;
+  readonly awaitKept = nothing;
+  readonly restLater = nothing;
+  readonly work = nothing;
+  readonly takeKept = <T>(outcome: Settled<T>): T => outcome.take();
+  readonly inTurns = <T>(result: Promise<T>): Promise<T> => result;
+  readonly atTurnEnd = (task: () => void): void => queueMicrotask(task);
+  rested: () => void = nothing;
+  /** A test that takes the client's steps itself replaces these two. */
+  kick: () => void = nothing;
+  drive = (done: () => boolean): void => assert(done(), 'a simulated client does not block');
+
+  constructor(client: LogClient, thread: ThreadIndex) {
+    this.client = client;
+    this.thread = thread;
+  }
+
+  views(compactAt: number): Views {
+    const gate = new OpenGate({ closed: () => false, notice: nothing });
+    return new Views({ link: this, gate, compactAt, types: [] });
+  }
+
+  run<T>(procedure: Procedure<T>): Promise<T> {
+    const result = new Promise<T>((done, failed) => {
+      this.client.run(procedure, { done, failed });
+    });
+    this.kick();
+    return result;
+  }
+
+  runSync<T>(procedure: Procedure<T>): T {
+    const settled = new Settled<T>();
+    this.client.run(procedure, settled);
+    this.drive(settled.isSettled);
+    return settled.take();
+  }
+}

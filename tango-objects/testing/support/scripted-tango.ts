@@ -1,0 +1,239 @@
+/**
+ * For tests: a client that appends records as they are made up, without a body that was run, a hold that
+ * was announced or a thread that lives on: what writers leave that are slow, or dead. And what another
+ * client appends can be met by entries just before it and just after it.
+ */
+
+import { crc32 } from 'node:zlib';
+import { appendSystemEntry } from '../../../runtime/log/append-entry.ts';
+import { trimPrefix } from '../../../runtime/log/chain.ts';
+import type { LinkKind } from '../../../runtime/log/client-options.ts';
+import type { Position, StreamId } from '../../../runtime/log/log-entry.ts';
+import { type Completion, Settled } from '../../../runtime/log/settled.ts';
+import {
+  CHECKPOINTS_ID,
+  type CheckpointIndex,
+  encodingIndex,
+  type Section,
+} from '../../../runtime/objects/base/checkpoint-index.ts';
+import { encodeState, joinedPieces } from '../../../runtime/objects/base/object-state.ts';
+import {
+  type BatchRecord,
+  type Commit,
+  type ObjectId,
+  type Read,
+  RecordKind,
+  type Update,
+} from '../../../runtime/objects/records/record.ts';
+import {
+  encodeBatch,
+  encodeRecord,
+  updateWith,
+} from '../../../runtime/objects/records/record-writer.ts';
+import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
+import { encodeValue } from '../../../runtime/objects/values/value-codec.ts';
+import { attachAs } from '../../../runtime/open.ts';
+import type { TangoHandle, TangoParts } from '../../../runtime/tango-handle.ts';
+import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { DECLINED } from '../../../shared-memory/lane.ts';
+import { Tango } from '../../tango.ts';
+
+interface Around {
+  readonly before?: () => void;
+  readonly after?: () => void;
+}
+
+export function updateOf(object: ObjectId, operation: unknown, ...keys: unknown[]): Update {
+  return updateWith(object, keys.map(encodeKey), encodeValue(operation, 'the change'));
+}
+
+/** What a transaction has read: a key, or without one the whole object. */
+export function readOf(object: ObjectId, ...keys: unknown[]): Read[] {
+  if (keys.length === 0) return [{ object, key: undefined }];
+  return keys.map((key) => ({ object, key: encodeKey(key) }));
+}
+
+export function commitOf(snapshot: Position, reads: readonly Read[], ...updates: Update[]): Commit {
+  return { kind: RecordKind.COMMIT, snapshot, reads, updates };
+}
+
+/** States of objects, as their checkpoint() tells them, and the lowest position that they refer to. */
+export type States = readonly (readonly [object: ObjectId, state: unknown, lowest?: Position])[];
+
+export class ScriptedTango extends Tango {
+  readonly #parts: TangoParts;
+
+  /** @internal Use `attachScripted`. */
+  constructor(parts: TangoParts) {
+    super(parts);
+    this.#parts = parts;
+  }
+
+  /** Appends the records as one entry of the streams of all objects that they change; blocks. */
+  write(...records: BatchRecord[]): Position {
+    return this.#append(records, [...new Set(records.flatMap(objectsOf))]);
+  }
+
+  writePart(bytes: Uint8Array, streams: readonly ObjectId[] = []): Position {
+    return this.#append([{ kind: RecordKind.PART, bytes }], streams);
+  }
+
+  /** Appends a record in two parts, which say nothing before a record names them. */
+  writeParts(record: Commit | Update): readonly Position[] {
+    const bytes = encodeRecord(record);
+    const half = Math.ceil(bytes.length / 2);
+    return [bytes.subarray(0, half), bytes.subarray(half)].map((piece) => this.writePart(piece));
+  }
+
+  /** Appends the record that names them. */
+  writeNaming(record: Commit | Update, parts: readonly Position[]): Position {
+    const { length } = encodeRecord(record);
+    const snapshot = record.kind === RecordKind.COMMIT ? record.snapshot : parts[0];
+    return this.#append(
+      [{ kind: RecordKind.LARGE, snapshot, bytes: length, parts }],
+      objectsOf(record),
+    );
+  }
+
+  /** Appends a checkpoint that says what the index says, with these states. */
+  writeCheckpoint(index: Omit<CheckpointIndex, 'sections'>, states: States): Position {
+    const sections = states.map(([object, state, lowest]): Section => {
+      const bytes = encodeState(state, 'a state', lowest === undefined ? [] : [{ from: lowest }]);
+      const parts = [this.writePart(bytes)];
+      const refers = lowest !== undefined && { lowest };
+      return { object, bytes: bytes.length, digest: crc32(bytes), ...refers, parts };
+    });
+    const record = {
+      kind: RecordKind.CHECKPOINT,
+      index: joinedPieces(encodingIndex({ ...index, sections })),
+    };
+    return this.#append([record], [CHECKPOINTS_ID]);
+  }
+
+  /** Trims the prefix below `position`; blocks. */
+  trim(position: Position): void {
+    const { link } = this.#parts;
+    link.runSync(trimPrefix(link.client, position));
+  }
+
+  /** Says that it needs `position`, until it says so of another one, or release(). */
+  hold(position: Position): void {
+    this.#parts.memory.views.hold(this.#parts.link.thread, position);
+  }
+
+  release(): void {
+    this.#parts.memory.views.release(this.#parts.link.thread);
+  }
+
+  /** The lowest position that any thread says it needs; Infinity: none. */
+  get lowestHold(): Position {
+    const { views, threads } = this.#parts.memory;
+    return views.lowestHold(threads.count, () => true);
+  }
+
+  /** The next mark or checkpoint record of this client has entries of others around it. */
+  aroundMark(others: Around): void {
+    this.aroundAppend(CHECKPOINTS_ID, others);
+  }
+
+  /** This client's next append to `stream` has something else around it. */
+  aroundAppend(stream: StreamId, { before = () => {}, after = () => {} }: Around): void {
+    this.#atNextAppend(stream, (append, { done, failed }) => {
+      before();
+      append({
+        done: (position) => {
+          after();
+          done(position);
+        },
+        failed,
+      });
+    });
+  }
+
+  /** Appends an entry of the log's own. */
+  appendSystem(payload: Uint8Array): void {
+    const { link } = this.#parts;
+    link.runSync(appendSystemEntry(link.client, payload));
+  }
+
+  /** Calls `before` each time that this client is about to load the trim mark. */
+  beforeTrimMark(before: () => void): void {
+    const { sequencer } = this.#parts.memory;
+    const load = sequencer.trimMark.bind(sequencer);
+    sequencer.trimMark = () => {
+      before();
+      return load();
+    };
+  }
+
+  /** Calls `before` right before this client's next append that waits for nothing. */
+  beforeAppendAtOnce(before: () => void): void {
+    const { lanes } = this.#parts.link.client;
+    const { append } = lanes;
+    lanes.append = (...entry) => {
+      lanes.append = append;
+      before();
+      return lanes.append(...entry);
+    };
+  }
+
+  /** This client's next append to `stream` is made, and fails as the caller wants it. */
+  loseAppend(stream: StreamId, error: (position: Position) => Error): void {
+    this.#atNextAppend(stream, (append, { failed }) => {
+      append({ done: (position) => failed(error(position)), failed });
+    });
+  }
+
+  /** This client's next append to `stream` is not made. */
+  refuseAppend(stream: StreamId, error: Error): void {
+    this.#atNextAppend(stream, (_append, { failed }) => failed(error));
+  }
+
+  #atNextAppend(
+    stream: StreamId,
+    met: (
+      append: (completion: Completion<Position>) => void,
+      completion: Completion<Position>,
+    ) => void,
+  ): void {
+    const { client } = this.#parts.link;
+    const append = client.append.bind(client);
+    const { lanes } = client;
+    const atOnce = lanes.append.bind(lanes);
+    // It takes the way on which there is something to wait for.
+    lanes.append = (payload, streams, urgent, kind) =>
+      streams[0] === stream ? DECLINED : atOnce(payload, streams, urgent, kind);
+    client.append = (payload, streams, urgent, completion, kind) => {
+      if (streams[0] !== stream) return append(payload, streams, urgent, completion, kind);
+      client.append = append;
+      lanes.append = atOnce;
+      // What is appended before it is encoded in the same place.
+      const own = Uint8Array.from(payload);
+      met((instead) => append(own, streams, urgent, instead, kind), {
+        done: (position) => completion.done(position),
+        failed: (error) => completion.failed(error),
+      });
+    };
+  }
+
+  #append(records: readonly BatchRecord[], streams: readonly ObjectId[]): Position {
+    const { link } = this.#parts;
+    const payload = encodeBatch(link.client.incarnation, 0, records);
+    const settled = new Settled<Position>();
+    link.client.append(payload, streams, true, settled, EntryKind.OBJECTS);
+    link.drive(settled.isSettled);
+    return settled.take();
+  }
+}
+
+export function attachScripted(
+  handle: TangoHandle,
+  link: LinkKind = 'direct',
+): Promise<ScriptedTango> {
+  return attachAs(ScriptedTango, handle, { link });
+}
+
+function objectsOf(record: BatchRecord): ObjectId[] {
+  if (record.kind === RecordKind.UPDATE) return [record.object];
+  return record.kind === RecordKind.COMMIT ? record.updates.map(({ object }) => object) : [];
+}

@@ -1,0 +1,319 @@
+/** Which changes a body may make, how many, and what it costs to take some of them back. */
+import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TangoError } from '../../../common/tango-error.ts';
+import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { nestable, Trials, type Undo } from '../../../runtime/objects/base/trials.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import type { Tango } from '../../tango.ts';
+import { CONTRACTS } from '../contract/contracts.ts';
+import { Caller } from '../contract/object-contract.ts';
+import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+
+const bodies = suite('bodies');
+const logs = new OpenedLogs();
+
+bodies.after.each(() => logs.close());
+
+/** A log with a counter, and another one. */
+async function twoLogs() {
+  const [tango, other] = [await logs.open(), await logs.open()];
+  return { tango, other, own: await tango.counter('own') };
+}
+
+bodies('an object of another log is read in a body, and changed in none', async () => {
+  const { tango, other, own } = await twoLogs();
+  for (const contract of CONTRACTS) {
+    const caller = await Caller.open(contract, other, contract.name);
+    const before = caller.observe();
+    const tail = other.log.tailSync();
+    const calls = fc.sample(contract.calls, { numRuns: 30, seed: 1 });
+    for (const one of calls.filter((each) => caller.isPlainChange(each))) {
+      for (const method of [one[0], `${one[0]}Sync`]) {
+        const code = await codeOf(() =>
+          tango.transact(() => {
+            own.addSync(1);
+            Reflect.apply(Reflect.get(caller.object, method), caller.object, one.slice(1));
+          }),
+        );
+        const isRefused = code === 'ERR_UNSUPPORTED' || contract.errors?.includes(code) === true;
+        assert.ok(isRefused, `${contract.name}.${method}: ${code}`);
+      }
+    }
+    assert.equal(
+      tango.transactSync(() => caller.observe()),
+      before,
+      `${contract.name}, read in a body`,
+    );
+    assert.is(other.log.tailSync(), tail, contract.name);
+  }
+  assert.is(own.value, 0);
+});
+
+bodies('a body within that of another log may only read', async () => {
+  const { tango, other, own } = await twoLogs();
+  const hits = await other.map<string, number>('hits');
+  const queue = await other.queue<number>('queue');
+  const lock = await other.lock('lock');
+  hits.setSync('ann', 1);
+  const tail = other.log.tailSync();
+  const refused: Readonly<Record<string, () => unknown>> = {
+    transactSync: () => other.transactSync(() => hits.setSync('ann', 2)),
+    transact: () => other.transact(() => hits.setSync('ann', 2)),
+    'the outer log in the inner body': () => other.transactSync(() => own.addSync(1)),
+    update: () => hits.update('ann', () => 2),
+    until: () => other.until(() => 1),
+    take: () => queue.take(),
+    acquire: () => lock.acquire(),
+    tryAcquire: () => lock.tryAcquire(),
+    object: () => other.map('new'),
+    drop: () => other.drop('hits'),
+  };
+  for (const [name, call] of Object.entries(refused)) {
+    const code = await codeOf(() => tango.transact(() => void [own.addSync(1), call()]));
+    assert.is(code, 'ERR_UNSUPPORTED', name);
+  }
+  assert.equal([own.value, hits.get('ann'), other.log.tailSync()], [0, 1, tail]);
+  const sum = await tango.transact(() => {
+    return own.addSync(1) + other.transactSync(() => hits.get('ann') ?? 0);
+  });
+  assert.is(sum, 2);
+  await hits.set('ann', 3);
+});
+
+bodies('two threads that wait for a job as the documentation shows append nothing', async () => {
+  const tango = await logs.open();
+  const waiting = await Promise.all(
+    [tango, await logs.attach(tango)].map(async (client) => {
+      const queue = await client.queue<string>('waiting');
+      let looks = 0;
+      const job = client.until(() => {
+        looks++;
+        return client.transactSync(() => queue.shiftSync());
+      });
+      return { job, looks: () => looks };
+    }),
+  );
+  const tail = tango.log.tailSync();
+  // Each of these makes them look again.
+  for (let i = 0; i < 5; i++) {
+    const before = waiting.map(({ looks }) => looks());
+    tango.log.appendSync(new Uint8Array(1));
+    while (waiting.some(({ looks }, one) => looks() === before[one])) {
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  }
+  assert.is(tango.log.tailSync(), tail + 5);
+  await (await tango.queue<string>('waiting')).push('one', 'two');
+  assert.equal((await Promise.all(waiting.map(({ job }) => job))).sort(), ['one', 'two']);
+});
+
+/** For each kind of object: a change of it that is made with others in one body. */
+async function changesOf(tango: Tango): Promise<Readonly<Record<string, (i: number) => unknown>>> {
+  const register = await tango.register<number>('register');
+  const counter = await tango.counter('counter');
+  const map = await tango.map<number, number>('map', { indexes: { value: (value) => value } });
+  const logMap = await tango.map<number, number>('log map', { values: 'log' });
+  const sortedMap = await tango.sortedMap<number, number>('sorted map');
+  const set = await tango.set<number>('set');
+  const list = await tango.list<number>('list');
+  const queue = await tango.queue<number>('queue');
+  const nodes = await tango.namespace<number>('nodes');
+  const ledgers = await tango.ledgers('ledgers');
+  const lock = await tango.lock('lock');
+  return {
+    register: (i) => [register.setSync(i), register.get()],
+    counter: () => counter.addSync(1),
+    map: (i) => [map.setSync(i, i), map.find('value', i)],
+    logMap: (i) => [logMap.setSync(i, i), logMap.get(i)],
+    sortedMap: (i) => [sortedMap.setSync(i, i), sortedMap.last()],
+    set: (i) => set.addSync(i),
+    list: (i) => list.pushSync(i),
+    queue: (i) => [queue.pushSync(i), queue.length],
+    nodes: (i) => [nodes.createSync(`/${i}`, i), nodes.get(`/${i}`)],
+    ledgers: () => ledgers.createSync(),
+    lock: () => lock.tryAcquireSync()?.releaseSync(),
+  };
+}
+
+const PART_FAILS = new Error('of the part');
+const BODY_FAILS = new Error('of the body');
+
+function isOf(expected: Error): (error: unknown) => boolean {
+  return (error) => error === expected;
+}
+
+bodies('to take back a part of a body costs as much as the part, in every object', async () => {
+  const tango = await logs.open();
+  const { make } = Trials.prototype;
+  let made = 0;
+  Trials.prototype.make = function (...args) {
+    made++;
+    return make.apply(this, args);
+  };
+  try {
+    for (const [name, change] of Object.entries(await changesOf(tango))) {
+      const madeBy = [10, 200].map((others) => {
+        let before = 0;
+        const body = (): void => {
+          for (let i = 0; i < others; i++) change(i);
+          before = made;
+          const part = (): void => {
+            change(others);
+            tango.transactSync(() => change(others + 1));
+            throw PART_FAILS;
+          };
+          assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
+          change(others);
+          throw BODY_FAILS;
+        };
+        assert.throws(() => tango.transactSync(body), isOf(BODY_FAILS));
+        return made - before;
+      });
+      assert.ok(madeBy[0] > 0 && madeBy[0] === madeBy[1], `${name}: ${madeBy.join(', ')}`);
+    }
+  } finally {
+    Trials.prototype.make = make;
+  }
+});
+
+/** Refuses what is below 0. */
+class Numbers extends TangoObject<number> {
+  static readonly typeName = 'numbers';
+  #all: readonly number[] = [];
+
+  get all(): readonly number[] {
+    return this.query(() => this.#all);
+  }
+
+  add(number: number): void {
+    this.updateSync(number);
+  }
+
+  protected apply(number: number): TangoError | undefined {
+    if (number < 0) return new TangoError('ERR_INVALID_ARGUMENT', 'below 0');
+    this.#all = [...this.#all, number];
+    return undefined;
+  }
+
+  protected checkpoint(): unknown {
+    return this.#all;
+  }
+
+  protected restore(state: unknown): void {
+    this.#all = state as number[];
+  }
+
+  protected override tryOut(): Undo {
+    const all = this.#all;
+    return nestable(() => {
+      this.#all = all;
+    });
+  }
+}
+
+bodies('a part in which a change was refused leaves nothing to the next part', async () => {
+  const tango = await logs.open();
+  const numbers = await tango.object(Numbers, 'numbers');
+  const seen = tango.transactSync(() => {
+    for (const [kept, lost] of [
+      [1, -1],
+      [2, 3],
+    ]) {
+      numbers.add(kept);
+      const part = (): void => {
+        if (lost < 0) assert.throws(() => numbers.add(lost), /below 0/);
+        else numbers.add(lost);
+        throw PART_FAILS;
+      };
+      assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
+    }
+    return numbers.all;
+  });
+  assert.equal(seen, [1, 2]);
+  assert.equal(numbers.all, [1, 2]);
+});
+
+bodies('what is changed on stale views takes effect on what is there by then', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const [queue, same] = [await tango.queue<number>('queue'), await other.queue<number>('queue')];
+  const stale = { stale: true };
+  await same.push(1, 2);
+  assert.is(await tango.transact(() => queue.shiftSync(), stale), 1);
+  await same.push(3);
+  tango.transactSync(() => queue.clearSync(), stale);
+  assert.equal([...same], []);
+  const tail = tango.log.tailSync();
+  assert.is(await tango.transact(() => queue.shiftSync(), stale), undefined);
+  assert.is(tango.log.tailSync(), tail);
+});
+
+bodies('an expected value is the same to a body however the caller has made it', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const [register, same] = [await tango.register('register'), await other.register('register')];
+  const made = [
+    Object.assign(Object.create(null), { city: 'Oslo' }),
+    runInNewContext('({ city: "Oslo" })'),
+    { city: 'Oslo', [Symbol('of the caller')]: 1 },
+  ];
+  for (const expected of made) {
+    register.setSync({ city: 'Oslo' });
+    assert.ok(tango.transactSync(() => register.compareAndSetSync(expected, 'Bergen')));
+    assert.equal([register.get(), same.get()], ['Bergen', 'Bergen']);
+  }
+});
+
+bodies('a body that changes too much is told so as soon as it does', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<number, string>('map');
+  const tail = tango.log.tailSync();
+  const text = 'x'.repeat(100_000);
+  let made = 0;
+  const tooMuch = (): void => {
+    for (made = 0; made < 1000; made++) map.setSync(made, text);
+  };
+  const error = await tango.transact(tooMuch).catch((one) => one);
+  assert.ok(error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE', String(error));
+  assert.match(error.message, /at most 16777216 bytes: divide it/);
+  assert.is(made, Math.floor(2 ** 24 / 100_030));
+  // What a part has taken back does not count.
+  tango.transactSync(() => {
+    for (let i = 0; i < 3; i++) assert.throws(() => tango.transactSync(tooMuch));
+    map.setSync(0, 'one');
+  });
+  assert.equal([[...map], tango.log.tailSync()], [[[0, 'one']], tail + 1]);
+});
+
+inLongRun(bodies)(
+  'many changes, of which parts are taken back, are in the end what the others make',
+  async () => {
+    const tango = await logs.open();
+    const [map, set] = [await tango.map<number, number>('map'), await tango.set<number>('set')];
+    const expected = new Map<number, number>();
+    tango.transactSync(() => {
+      for (let part = 0; part < 40; part++) {
+        const isKept = part % 3 !== 1;
+        const count = 7 + part ** 2;
+        const body = (): void => {
+          for (let i = 0; i < count; i++) {
+            map.setSync(i, part);
+            set.addSync(part * 2000 + i);
+            if (isKept) expected.set(i, part);
+          }
+          if (!isKept) throw PART_FAILS;
+        };
+        if (isKept) tango.transactSync(body);
+        else assert.throws(() => tango.transactSync(body), isOf(PART_FAILS));
+        if (part % 7 === 0) assert.equal([...map], [...expected], `after part ${part}`);
+      }
+    });
+    assert.equal([...map], [...expected]);
+    assert.not([...set].some((value) => Math.floor(value / 2000) % 3 === 1));
+  },
+);
+
+bodies.run();
