@@ -1,9 +1,10 @@
 /**
- * Runs the actors of one thread: a turn drains the mailboxes, hands each message to its actor,
- * fires due timers, then publishes everything that was sent and rings each receiver once.
+ * Runs the actors of one thread. Each call of turn() drains the mailboxes, delivers each message to its
+ * actor and fires the timers that are due. It then publishes all outgoing messages and wakes each receiver
+ * once.
  *
- * The host neither spins nor sleeps (shared-memory/idle.ts does), and allocates nothing per message between
- * threads.
+ * The host neither spins nor sleeps; shared-memory/idle.ts does that. It allocates no memory for messages
+ * between threads unless a mailbox is full.
  */
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
@@ -18,25 +19,26 @@ import { type ActorId, Message, MessageType } from './message.ts';
 import { decodeMessage, encodeMessage, messageWords } from './message-codec.ts';
 import { Timers } from './timers.ts';
 
-/** Messages taken from one mailbox before the others get their turn. */
+/** The maximum number of messages read from one mailbox before moving on to the next. */
 const BATCH_MESSAGES_MAX = 256;
-/** Messages after which what was sent is shown without waiting for the end of the turn. */
+/** Outgoing messages are published after this many incoming ones, without waiting for turn() to finish. */
 const PUBLISH_EVERY = 16;
-/** Turns between two looks at the clock for timers; a turn takes well under a microsecond. */
+/** Timers are checked once in this many calls of turn(). A call takes well under a microsecond. */
 const TURNS_PER_CLOCK = 16;
 const ACTOR_IDS = 0x1_0000;
 
-/** The thread an actor lives on, or NO_THREAD. */
+/** Returns the thread that hosts an actor, or NO_THREAD. */
 export type Directory = (actor: ActorId) => ThreadIndex;
 
+/** This thread's connection to another thread: one mailbox in each direction. */
 interface Peer {
   readonly thread: ThreadIndex;
   readonly incarnation: number;
   readonly sender: MailboxSender;
   readonly receiver: MailboxReceiver;
-  /** Messages that found the mailbox full, oldest first. */
+  /** Outgoing messages that did not fit in the mailbox, oldest first. */
   readonly spill: Int32Array[];
-  /** Units that one of these messages asks to reclaim. */
+  /** The units for which `spill` contains a UNIT_RECLAIM message. */
   readonly reclaims: Set<ActorId>;
 }
 
@@ -49,16 +51,16 @@ interface ActorHostOptions {
   readonly threads: ThreadTable;
   readonly grid: MailboxGrid;
   readonly directory: Directory;
-  /** Of this thread: a turn is one flight. */
+  /** This thread's flight. All the work of one turn() runs in a single flight. */
   readonly flight: Flight;
-  /** Makes the actor of a message that has come to live here; undefined: it lives elsewhere. */
+  /** Creates an actor when its first message arrives. Returns undefined if this thread cannot host it. */
   readonly adopt?: (id: ActorId) => Actor | undefined;
-  /** Called in a turn after threads have joined or exited. */
+  /** Called from turn() after threads have joined or exited. */
   readonly onMembership?: () => void;
 }
 
 export class ActorHost {
-  /** Messages so far. */
+  /** The number of messages received so far. */
   received = 0;
   readonly #options: ActorHostOptions;
   readonly #threads: ThreadTable;
@@ -85,7 +87,7 @@ export class ActorHost {
   }
 
   add(id: ActorId, actor: Actor): HostedActor {
-    assert(this.#actorIndex[id] < 0, 'an actor id is hosted once');
+    assert(this.#actorIndex[id] < 0, 'an actor id must be hosted once only');
     const hosted: HostedActor = {
       self: id,
       actor,
@@ -100,7 +102,10 @@ export class ActorHost {
     return hosted;
   }
 
-  /** True when there was something to do. In flight from the first message or timer on; turns may nest. */
+  /**
+   * Processes pending messages and timers, and returns true if there were any. The thread is in flight from
+   * the first message or timer until the call returns. Calls may nest.
+   */
   turn(): boolean {
     const outer = this.#flying;
     this.#flying = false;
@@ -112,7 +117,7 @@ export class ActorHost {
     }
   }
 
-  /** Looking for work is no flight: a thread that only spins does not announce itself. */
+  /** Enters the flight on first use, so that a poll that finds no work writes nothing to shared memory. */
   #fly(): void {
     if (this.#flying) return;
     this.#flying = true;
@@ -134,7 +139,7 @@ export class ActorHost {
     return worked;
   }
 
-  /** Shows what was sent since the last flush and wakes its receivers. */
+  /** Publishes the messages sent since the last flush, and wakes their receivers. */
   flush(): void {
     const peers = this.#peers;
     for (let i = 0; i < peers.length; i++) {
@@ -155,7 +160,7 @@ export class ActorHost {
     const thread = this.#options.directory(message.to);
     if (thread === this.#options.thread) return void this.#local.push(encoded(message));
     const peer = this.#peerOf[thread] ?? this.#newPeer(thread);
-    // No thread lives there (any more): the message is lost.
+    // The receiver has no live host thread, so the message is dropped.
     if (peer === undefined) return;
     const at = peer.spill.length > 0 ? NO_RECORD : peer.sender.claim(messageWords(message));
     if (at === NO_RECORD) this.#spill(peer, message);
@@ -181,7 +186,7 @@ export class ActorHost {
   #drainLocal(): boolean {
     let taken = 0;
     for (; this.#local.length > 0 && taken < BATCH_MESSAGES_MAX; taken++) {
-      // BEFORE the dispatch: the actor may turn.
+      // Dequeue BEFORE dispatching, because the actor may call turn() recursively.
       decodeMessage(this.#message, this.#local.shift()!, 0);
       this.#dispatch(this.#message);
     }
@@ -193,7 +198,7 @@ export class ActorHost {
     this.#fly();
     const index = this.#actorIndex[message.to];
     const hosted = index < 0 ? this.#adopted(message.to) : this.#actors[index];
-    // An actor of an earlier tenant of this thread's index: its messages go nowhere.
+    // Drop messages for an actor that belonged to a previous thread with this index.
     hosted?.actor.receive(message, hosted);
   }
 
@@ -217,12 +222,12 @@ export class ActorHost {
   }
 
   #spill(peer: Peer, message: Message): void {
-    // No reply limits how many of these are sent, and one that still waits stands for all later ones.
+    // UNIT_RECLAIM has no reply to limit its rate. One queued request covers all later ones for the unit.
     if (message.type === MessageType.UNIT_RECLAIM) {
       if (peer.reclaims.has(message.to)) return;
       peer.reclaims.add(message.to);
     }
-    assert(this.#spilled < SPILL_MESSAGES_MAX, 'receivers keep up with what they asked for');
+    assert(this.#spilled < SPILL_MESSAGES_MAX, 'the backlog of unsent messages must stay within its limit');
     peer.spill.push(encoded(message));
     this.#spilled++;
   }
@@ -245,7 +250,7 @@ export class ActorHost {
     return sent > 0;
   }
 
-  /** Keeps the ends to threads that stayed, builds ends to new ones, drops those of the dead. */
+  /** Rebuilds the peer list from the thread table, reusing the mailbox ends of threads that remain. */
   #refreshPeers(): void {
     this.#membership = this.#threads.membershipVersion();
     const before = this.#peerOf;
@@ -262,18 +267,18 @@ export class ActorHost {
     this.#membershipNews = true;
   }
 
-  /** A thread that has come since the last turn is found at once. */
+  /** Connects to a thread that has joined since the last turn(). */
   #newPeer(thread: ThreadIndex): Peer | undefined {
     if (this.#threads.membershipVersion() === this.#membership) return undefined;
     const peer = this.#peerAt(thread, undefined);
     if (peer === undefined) return undefined;
-    // Only added here, since a drain may be iterating over the peers. The next turn looks at all of them.
+    // Copy the list, because #turn() may be iterating over it. The next turn() refreshes all peers.
     this.#peerOf[thread] = peer;
     this.#peers = [...this.#peers, peer];
     return peer;
   }
 
-  /** The ends to a live thread: those there were, or new ones. */
+  /** Returns the peer for a live thread, reusing `before` or its mailbox ends if possible. */
   #peerAt(other: ThreadIndex, before: Peer | undefined): Peer | undefined {
     const { thread, grid } = this.#options;
     if (other < 0 || !grid.connects(thread, other)) return undefined;
@@ -285,7 +290,7 @@ export class ActorHost {
     return { thread: other, incarnation, sender, receiver, spill: [], reclaims: new Set() };
   }
 
-  /** Called in a turn, never from within a send: the callee may send, too. */
+  /** Calls `onMembership`. This happens in turn() and never inside send(), because the callback may send. */
   #tellMembership(): void {
     this.#membershipNews = false;
     this.#fly();

@@ -1,12 +1,15 @@
-/** How actors are identified in messages: 16 bits each. */
+/** The 16-bit ids that identify actors in messages, and the ids of storage units. */
 import type { ActorId } from './message.ts';
 
-/** Never given twice in one log: the index of its memory + UNIT_MEMORIES_MAX × how often that was wiped. */
+/**
+ * Identifies a storage unit within a log. Ids are never reused: a unit that takes over the memory of an
+ * earlier unit gets a new id.
+ */
 export type UnitId = number;
 
-/** A power of two. */
+/** Must be a power of two. A unit id is its memory's index + UNIT_MEMORIES_MAX × the number of wipes. */
 export const UNIT_MEMORIES_MAX = 128;
-/** Sequencers have an id each time one is named, taken in turn. */
+/** Each new sequencer gets the next of this many ids, round robin. */
 export const SEQUENCERS_MAX = 16;
 
 const FIRST_SEQUENCER = 1;
@@ -25,12 +28,12 @@ export function unitId(index: number, generation: number): UnitId {
   return index + UNIT_MEMORIES_MAX * generation;
 }
 
-/** The tenancy of its memory while that is this unit's; a wiped memory is another unit's. */
+/** Returns the tenancy (the wipe count) that the unit's memory has while it belongs to this unit. */
 export function unitTenancy(unit: UnitId): number {
   return Math.floor(unit / UNIT_MEMORIES_MAX);
 }
 
-/** The actor of a memory: one for all its generations, since ids on the wire are 16 bits. */
+/** Returns the actor of a unit's memory. All units that occupy the memory share it, as ids have 16 bits. */
 export function unitActor(unit: UnitId): ActorId {
   return FIRST_UNIT + unitIndex(unit);
 }
@@ -43,15 +46,15 @@ export function unitIndexOf(actor: ActorId): number {
   return actor - FIRST_UNIT;
 }
 
-/** Thread of a client actor, or -1 for other actors. */
+/** Returns the thread of a client actor, or -1 for any other actor. */
 export function clientThreadOf(actor: ActorId): number {
   return actor >= FIRST_CLIENT ? actor - FIRST_CLIENT : -1;
 }
 
-/** Words of the table that says where units and sequencers live. */
+/** The number of words in the HomeTable, which maps units and sequencers to their host threads. */
 export const HOMES = UNIT_MEMORIES_MAX + SEQUENCERS_MAX;
 
-/** Word of that table for an actor that is no client. */
+/** Returns the HomeTable index of a unit's or sequencer's actor. */
 export function homeIndexOf(actor: ActorId): number {
   return isUnitActor(actor) ? unitIndexOf(actor) : UNIT_MEMORIES_MAX + actor - FIRST_SEQUENCER;
 }

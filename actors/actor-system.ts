@@ -1,7 +1,8 @@
 /**
- * The owner's side of the actor threads: starts them, supervises them, stops them. An exit at any instruction
- * is an ordinary event: the thread table is told AFTER the exit was awaited, when the thread can write
- * nothing any more.
+ * Starts, supervises and stops the actor threads. It runs in the thread that owns the log.
+ *
+ * An actor thread may exit at any instruction. The exit is recorded in the thread table only AFTER the
+ * worker's `exit` event, when the thread can no longer write to shared memory.
  */
 import { existsSync } from 'node:fs';
 import { MessageChannel, type Worker } from 'node:worker_threads';
@@ -23,13 +24,13 @@ import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts
 import { journalThread } from './placement.ts';
 import { bundledError, isMissingModule, startThread } from './start-thread.ts';
 
-/** An orderly stop that takes longer is ended by terminate(). The journal has no such limit. */
+/** A thread that takes longer than this to stop is terminated. The journal's thread has no such limit. */
 const STOP_MS_MAX = 2000;
 
-/** A thread that dies before it is ready is started anew after this long, doubled each time. */
+/** The base delay for restarting a thread that died before it was ready. It doubles with each failure. */
 const RESPAWN_MS = 10;
 const RESPAWN_MS_MAX = 1000;
-/** Threads that nothing needs yet start this late: each takes a core from the owner for 100 ms. */
+/** The delay for starting threads that are not needed yet. Each start occupies a core for about 100 ms. */
 const DEFERRED_MS = 250;
 
 interface ActorThread {
@@ -44,28 +45,28 @@ interface ActorSystemOptions<Data extends ActorThreadData> {
   readonly memory: LogMemory;
   readonly flight: Flight;
   readonly entry: URL;
-  /** What this entry wants beyond the common startup message. */
+  /** Additional `workerData` for this entry module. */
   readonly extra: Omit<Data, keyof ActorThreadData>;
   /** Called after an actor thread has exited without being asked to. */
   readonly onExit?: (thread: ThreadIndex, error: TangoError) => void;
   /**
-   * Settles once nothing that the dead thread hosted is at home there any more, so that its index may have a
-   * new tenant, or once `closing` is raised; without it, a thread that has exited is not replaced.
+   * Resolves once all actors of the dead thread have moved elsewhere, so that its index can be reused, or
+   * once `closing` is aborted. Without this option, threads that exit are not replaced.
    */
   readonly vacated?: (thread: ThreadIndex, closing: AbortSignal) => Promise<void>;
-  /** A message that an actor thread sends to its owner. */
+  /** Called for each message that an actor thread posts to its parent. */
   readonly onMessage?: (thread: ThreadIndex, message: unknown) => void;
 }
 
 export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   readonly #options: ActorSystemOptions<Data>;
   readonly #threads: ActorThread[] = [];
-  /** Deaths of a thread before it was ready, in a row. */
+  /** For each thread index, the number of consecutive starts that did not become ready. */
   readonly #stillborn: number[] = [];
   readonly #respawns = new Set<Promise<void>>();
-  /** Waits for a respawn hold no process alive, and end at once. */
+  /** Aborted on close, which cancels the waits before restarts. Those waits do not keep the process alive. */
   readonly #closing = new AbortController();
-  /** undefined: all threads were started, or never will be. */
+  /** The timer for the deferred start. It is undefined once all threads have started or the system closes. */
   #deferred: Timer | undefined;
 
   private constructor(options: ActorSystemOptions<Data>) {
@@ -73,8 +74,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 
   /**
-   * Starts every actor thread and waits until each is ready, unless the caller can do without them for now:
-   * then begin() starts them. Nothing is left behind on failure.
+   * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. If
+   * `waits` is false, returns immediately and leaves it to begin() to start the threads.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
@@ -84,7 +85,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     if (!existsSync(options.entry)) throw bundledError();
     const { actorThreads } = options.memory.sizes;
     for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
-    // A process with permissions may lack the one for threads, and open() has to say so.
+    // Do not defer under the permission model: threads may be forbidden, and open() must report that.
     if (!waits && process.permission === undefined) {
       system.#deferred = setTimeout(system.begin, DEFERRED_MS).unref();
       return system;
@@ -92,7 +93,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     try {
       for (let thread = 0; thread < actorThreads; thread++) system.#spawn(thread);
       await Promise.all(system.#threads.map(({ control }) => control.ready()));
-      // From here on only the owner's own work keeps the process alive. Not later: #stop() holds it again.
+      // Idle actor threads must not keep the process alive. Unref them now; a later unref could undo
+      // #stop().
       for (const { worker } of system.#threads) worker.unref();
       return system;
     } catch (error) {
@@ -101,7 +103,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     }
   }
 
-  /** Starts the threads that were deferred. One that fails is replaced, like any other. */
+  /** Starts the deferred threads. A thread that fails is replaced as usual. */
   readonly begin = (): void => {
     if (this.#deferred === undefined) return;
     const { actorThreads } = this.#options.memory.sizes;
@@ -110,7 +112,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       while (this.#threads.length < actorThreads) apart(() => this.#launch(this.#threads.length));
       this.#deferred = undefined;
     } catch {
-      // The system cannot start a thread just now.
+      // The system cannot start a thread at the moment, so retry later.
       this.#deferred = setTimeout(this.begin, DEFERRED_MS).unref();
     }
   };
@@ -121,18 +123,18 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     return told.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   }
 
-  /** Kills an actor thread where it stands; settles after its last instruction. */
+  /** Terminates an actor thread immediately, and resolves once it has exited. */
   async kill(thread: ThreadIndex): Promise<void> {
     refuseDeno('killing a thread of the log');
     this.begin();
-    // One that the system has had no room for looks as if it had stalled.
+    // A thread that could not be started yet appears stalled, but there is nothing to terminate.
     if (this.#deferred !== undefined && thread >= this.#threads.length) return;
     const { worker, exited } = this.#found(thread);
     await worker.terminate();
     await exited;
   }
 
-  /** Stalls an actor thread for `ms` milliseconds; settles once it resumes, or has been ended. */
+  /** Stalls an actor thread for `ms` milliseconds. Resolves when the thread resumes or exits. */
   async stall(thread: ThreadIndex, ms: number): Promise<void> {
     await this.#found(thread)
       .control.stall(ms)
@@ -142,11 +144,11 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   #found(thread: ThreadIndex): ActorThread {
     this.begin();
     const found = this.#threads[thread];
-    assert(found !== undefined, 'the thread hosts actors');
+    assert(found !== undefined, 'the index must belong to an actor thread');
     return found;
   }
 
-  /** Stops all threads: asks first, terminates what does not answer in time. */
+  /** Asks all threads to stop, and terminates those that do not stop in time. */
   async close(): Promise<void> {
     await this.#endStarts();
     await Promise.all(this.#threads.map((one) => this.#stop(one)));
@@ -167,7 +169,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   #claim(thread: ThreadIndex): void {
     const claimed = this.#options.memory.threads.claim(thread, thread + 1);
-    assert(claimed !== NO_THREAD, 'an actor thread has an index of its own');
+    assert(claimed !== NO_THREAD, 'the index of an actor thread must be free');
   }
 
   get #isClosing(): boolean {
@@ -176,10 +178,10 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   async #stop({ thread, control, worker, exited }: ActorThread): Promise<void> {
     worker.ref();
-    // The journal writes the end of the log while it stops, and the disk may be slow.
+    // The journal flushes the end of the log while it stops, and the disk may be slow.
     const mayTerminate = CAN_END_THREADS && thread !== journalThread(this.#options.memory.sizes);
     const late = setTimeout(() => mayTerminate && worker.terminate(), STOP_MS_MAX);
-    // A thread that has already exited need not be asked.
+    // The call rejects if the thread has already exited, which is fine.
     await control.stop().catch(() => {});
     await exited;
     clearTimeout(late);
@@ -195,7 +197,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     try {
       worker = startThread(entry, { name, workerData, transferList: [port2] });
     } catch (error) {
-      // The system has no room for a thread: nothing is left behind.
+      // The thread could not be created, so release its port.
       port1.close();
       throw error;
     }
@@ -242,7 +244,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     try {
       this.#launch(thread);
     } catch {
-      // The system cannot start a thread just now; the index is free, and is tried again.
+      // The system cannot start a thread at the moment. Free the index and retry.
       this.#options.memory.threads.release(thread);
       return this.#respawn(thread);
     }
@@ -257,7 +259,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       () => {
         this.#stillborn[thread] = 0;
       },
-      // Its exit is noticed like any other, also of one that lives and cannot serve.
+      // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
       () => void worker.terminate(),
     );
   }

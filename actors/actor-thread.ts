@@ -1,4 +1,4 @@
-/** What every actor thread does; its entry (a `*-worker.ts`) says which actors live there. */
+/** The main loop of an actor thread. The thread's entry module (a `*-worker.ts`) supplies the actors. */
 import type { MessagePort } from 'node:worker_threads';
 import { Flight } from '../shared-memory/flight.ts';
 import { type Duty, Idle } from '../shared-memory/idle.ts';
@@ -12,26 +12,30 @@ import type { ActorId } from './message.ts';
 import { directoryOf } from './placement.ts';
 import { newTally } from './thread-counters.ts';
 
-/** The startup message: everything a thread needs, structured-cloneable but for the port. */
+/** The `workerData` of an actor thread. The port is transferred, and everything else is cloned. */
 export interface ActorThreadData {
   readonly buffers: LogBuffers;
   readonly thread: ThreadIndex;
   readonly control: MessagePort;
 }
 
+/**
+ * Statistics of one of the log's internal threads, which run the sequencer, storage units and other actors.
+ */
 export interface ActorThreadStats {
+  /** The number of messages that the thread has received since it started. */
   readonly received: number;
-  /** Milliseconds the thread's event loop was not waiting. */
+  /** The total time, in milliseconds, for which the thread's event loop has been active rather than idle. */
   readonly busyMs: number;
 }
 
 export interface ActorThreadControl {
-  /** Answered once every actor is started, the thread takes messages, and its death would be noticed. */
+  /** Resolves once all actors have started, the thread accepts messages, and the monitor is watching it. */
   ready(): Promise<void>;
   stats(): ActorThreadStats;
-  /** A fault for experiments: the thread does nothing else for `ms` milliseconds. */
+  /** Injects a fault for experiments: blocks the thread for `ms` milliseconds. */
   stall(ms: number): void;
-  /** Ends the loop; the thread exits by itself once its port is closed. */
+  /** Stops the loop and closes the control port, after which the thread exits by itself. */
   stop(): void;
 }
 
@@ -39,20 +43,24 @@ interface ResidentActor extends Actor {
   onMembership?(): void;
 }
 
+/**
+ * What an entry module supplies: the actors that start with the thread, and a factory for those that move
+ * there.
+ */
 export interface HostedActors {
   readonly specs: readonly { readonly id: ActorId; readonly actor: ResidentActor }[];
   readonly adopt: (id: ActorId) => Actor | undefined;
-  /** Settles once the monitor knows of this thread. */
+  /** Resolves once this thread has registered with the monitor. */
   readonly watched?: Promise<void>;
-  /** Called in flight when the log is closed, BEFORE the thread ends. */
+  /** Called in a flight when the log is closed, BEFORE the thread exits. */
   readonly finish?: () => void;
-  /** An actor that speaks to other processes. */
+  /** True if an actor does network I/O, so the event loop must not be blocked. */
   readonly isForIo?: boolean;
-  /** Given the host, for what an actor does outside of its turns. */
+  /** Receives the host, for actors that send messages or set timers outside of ActorHost.turn(). */
   readonly hosted?: (host: Pick<ActorHost, 'flush' | 'untilTimer'>) => void;
 }
 
-/** Runs the actors of this thread until the owner says stop. Returns at once. */
+/** Starts running this thread's actors, and returns immediately. They run until the owner calls stop(). */
 export function runActorThread(
   data: ActorThreadData,
   actorsOn: (memory: LogMemory, flight: Flight) => HostedActors,
@@ -81,7 +89,7 @@ export function runActorThread(
     turn: () => {
       const hasWorked = host.turn();
       if (hasWorked) counters.received = host.received;
-      // A thread that works is not taken for stalled, however long its turns are. One that does not sleeps.
+      // Beat after any work, so that a busy thread does not seem stalled. An idle one beats when it wakes.
       if (hasWorked) memory.threads.beat(data.thread);
       return hasWorked;
     },

@@ -1,23 +1,32 @@
-/** The contract of an actor, the same on a worker thread (actor-host.ts) and in the simulator (world.ts). */
+/**
+ * The actor interface. The same actors run on worker threads (actor-host.ts) and in the simulator
+ * (world.ts).
+ */
 import type { ActorId, Message } from './message.ts';
 
-/** All that an actor can do: no clock, random source or thread of its own. Effects keep their order. */
+/**
+ * An actor's only access to time, randomness and messaging, which lets the simulator control all three.
+ * Effects happen in the order of the calls.
+ */
 export interface ActorContext {
   readonly self: ActorId;
-  /** Milliseconds on a monotonic clock, with fractions. */
+  /** Returns fractional milliseconds on a monotonic clock. */
   now(): number;
   random(): number;
-  /** Copies `message` and sets `from`. Never blocks. Ordered per pair of actors, but not in the simulator. */
+  /**
+   * Sends a copy of `message`, with `from` set to this actor. Never blocks. Messages between two actors
+   * arrive in order, except in the simulator.
+   */
   send(message: Message): void;
   /** Calls `onTimer(timer)` once, `delayMs` from now or later. */
   after(delayMs: number, timer: number): void;
 }
 
 export interface Actor {
-  /** Names threads, traces and counters. */
+  /** A name for this kind of actor, used in thread names, traces and counters. */
   readonly role: string;
   start?(context: ActorContext): void;
-  /** `message` is reused after the call. Never blocks, never awaits. */
+  /** Handles a message. It must not block, await, or retain `message`, which is reused after the call. */
   receive(message: Message, context: ActorContext): void;
   onTimer?(timer: number, context: ActorContext): void;
 }

@@ -1,4 +1,4 @@
-/** Actors that come to live on a thread: made when the first message for them arrives there. */
+/** Creates the actor of a storage unit or sequencer on a thread when its first message arrives there. */
 import { Quiescence } from '../shared-memory/quiescence.ts';
 import type { ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Actor } from './actor.ts';
@@ -9,7 +9,7 @@ import type { ActorId } from './message.ts';
 import { Sequencer, SequencerSteps } from './sequencer.ts';
 import { StorageUnit } from './storage-unit.ts';
 
-/** The storage unit or sequencer `id`, which has come to `thread`. One that has moved on is served, too. */
+/** Creates the unit or sequencer actor `id` on `thread`. It serves requests even after moving elsewhere. */
 export function adoptedActor(memory: LogMemory, id: ActorId, thread: ThreadIndex): Actor {
   const latest = new LatestProjection(memory.layoutStore);
   if (isUnitActor(id)) {
@@ -26,9 +26,11 @@ export function sequencerOf(memory: LogMemory, latest: LatestProjection, incarna
 }
 
 /**
- * The number of a storage unit's stay on a thread; 0: it lives elsewhere, or is in no projection. To be asked
- * in flight: a thread that wipes the memory first stores a projection without the unit, and then waits for
- * flights.
+ * Returns a function that identifies the unit's current placement on `thread` (see HomeTable.stay). The
+ * function returns 0 if the unit is hosted elsewhere or is not in the latest projection.
+ *
+ * Call that function in a flight. Before a thread wipes the memory, it stores a projection without the unit
+ * and then waits for all flights.
  */
 export function tenureOf(
   memory: LogMemory,

@@ -1,4 +1,4 @@
-/** Waits for a condition without polling: code that changes what it depends on calls look(). */
+/** Waits for conditions without polling. Code that may have made a condition true calls look(). */
 import { clearTimeout, setTimeout } from '../shared-memory/real-time.ts';
 
 interface Waiter {
@@ -14,7 +14,10 @@ export class Conditions {
     return this.#waiting.size > 0;
   }
 
-  /** Resolves to true once `holds()`, or to false after `timeoutMs`. `isHeld`: it keeps the thread alive. */
+  /**
+   * Resolves to true once `holds()` returns true, or to false after `timeoutMs`. `isHeld` determines
+   * whether the timeout keeps the thread alive.
+   */
   once(holds: () => boolean, timeoutMs?: number, isHeld = true): Promise<boolean> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (holds()) return Promise.resolve(true);
@@ -37,7 +40,7 @@ export class Conditions {
     for (const { holds, settle } of this.#waiting) if (holds()) settle(true);
   }
 
-  /** Every wait, present and future, rejects with this. */
+  /** Rejects all pending and future waits with `error`. */
   fail(error: Error): void {
     this.#failure ??= error;
     for (const { settle } of this.#waiting) settle(error);

@@ -1,9 +1,10 @@
 /**
- * The control plane: comlink RPC on a port of its own (start, stop, stats), never data.
+ * The control plane: comlink RPC on a dedicated port, for starting and stopping threads and for statistics.
+ * Log data never passes through it.
  *
- * comlink alone leaves two gaps: a call to a thread that died never settles, and an error loses
- * its class and code. A call made through connectControl() rejects when the thread exits, and
- * exposeControl() answers with plain data that TangoError.from() turns back.
+ * This module fixes two problems of plain comlink: a call to a dead thread never settles, and errors lose
+ * their class and code. A call through connectControl() rejects when the thread exits, and exposeControl()
+ * sends errors as plain objects that TangoError.from() restores.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Endpoint } from 'comlink';
@@ -29,13 +30,13 @@ function endpoint(port: MessagePort): Endpoint {
   return (adapt as (port: MessagePort) => Endpoint)(port);
 }
 
-/** Offers `methods` on `port`. Errors keep class and code on the way. */
+/** Serves `methods` on `port`. Thrown errors reach the caller with their class and code. */
 export function exposeControl<T extends object>(methods: T, port: MessagePort): void {
   const answer: Answering = async (name, args) => {
     try {
       const method = (methods as Record<string, Method>)[name];
       if (typeof method !== 'function') {
-        throw new TangoError('ERR_UNSUPPORTED', `the control port knows the call: name=${name}`);
+        throw new TangoError('ERR_UNSUPPORTED', `the control port has no such method: name=${name}`);
       }
       return { value: await method.apply(methods, args) };
     } catch (error) {
@@ -45,14 +46,18 @@ export function exposeControl<T extends object>(methods: T, port: MessagePort): 
   loadComlink().expose(answer, endpoint(port));
 }
 
-/** A call rejects with the TangoError thrown there, or once `exited` settles, with that if it is one. */
+/**
+ * Returns a proxy for the methods served on `port`. A call rejects with the TangoError that the method
+ * throws. Once `exited` resolves, all calls reject with its value if that is a TangoError, and otherwise
+ * with ERR_ACTOR_EXITED.
+ */
 export function connectControl<T extends object>(
   port: MessagePort,
   who: string,
   exited: Promise<unknown>,
 ): Controlled<T> {
   const remote = loadComlink().wrap<Answering>(endpoint(port));
-  // One list, not a promise to race with: that would keep every result for as long as the thread.
+  // Racing each call against `exited` would retain every result until the thread exits, so use a set.
   const underWay = new Set<(error: TangoError) => void>();
   let gone: TangoError | undefined;
   exited.then((why) => {
@@ -60,7 +65,7 @@ export function connectControl<T extends object>(
     gone = why instanceof TangoError ? why : new TangoError('ERR_ACTOR_EXITED', text);
     for (const reject of underWay) reject(gone);
   });
-  // Only a call under way keeps the calling thread alive.
+  // The port keeps the calling thread alive only while a call is pending.
   port.unref();
   const callRemote = async (name: string, args: unknown[]): Promise<unknown> => {
     if (gone !== undefined) throw gone;
@@ -68,7 +73,7 @@ export function connectControl<T extends object>(
     const answered = new Promise<Outcome>((resolve, reject) => {
       stop = reject;
       const failed = (cause: unknown): void => {
-        const text = `what crosses the control port is cloneable: name=${name}`;
+        const text = `the arguments and the result of a control call must be cloneable: name=${name}`;
         reject(new TangoError('ERR_INVALID_ARGUMENT', text, { cause }));
       };
       if (underWay.size === 0) port.ref();
@@ -85,7 +90,7 @@ export function connectControl<T extends object>(
     }
   };
   return new Proxy({} as Controlled<T>, {
-    // A promise that is resolved with this proxy must not take it for a thenable.
+    // Hide `then`, so that a promise that resolves to this proxy does not treat it as a thenable.
     get: (_target, name) =>
       name === 'then' ? undefined : (...args: unknown[]) => callRemote(String(name), args),
   });

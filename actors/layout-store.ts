@@ -1,14 +1,17 @@
-/** A write-once register per epoch for its projection, read without a message (protocol.md#reconfigure). */
+/**
+ * The layout store holds the projection of each epoch in a write-once register (protocol.md#reconfigure).
+ * Threads read it directly from shared memory.
+ */
 
 import { assert } from '../shared-memory/assert.ts';
 import type { WriteOnceRegisters } from '../shared-memory/write-once-registers.ts';
 import { allocateRegisters } from '../shared-memory/write-once-registers.ts';
 import { checkProjection, type Projection, ProjectionMap } from './projection.ts';
 
-/** Memory is touched as it is used: a few hundred bytes an epoch. */
+/** The capacity is only reserved. Each epoch uses a few hundred bytes of actual memory. */
 const EPOCHS_MAX = 1024 * 1024;
 const AREA_BYTES = 256 * 1024 * 1024;
-/** The part that is reserved for repairs. */
+/** The fraction of the capacity that is reserved for repairs. */
 const RESERVE = 1 / 64;
 
 export function allocateLayoutStore(): SharedArrayBuffer {
@@ -30,20 +33,22 @@ export class LayoutStore {
     return projection;
   }
 
-  /** Proposes a projection for its epoch; the first proposal wins, the others read it. */
+  /** Proposes a projection for its epoch. The first proposal wins, and later ones return 'present'. */
   propose(projection: Projection): 'written' | 'present' | 'full' {
     checkProjection(projection);
     return this.#registers.write(projection.epoch, JSON.stringify(projection));
   }
 
-  /** Whether few epochs, or little room for projections, are left. */
+  /** Returns true if only the reserve of epochs or of bytes is left. */
   isNearlyFull(): boolean {
     const { count, areaBytes, bytesLeft } = this.#registers;
     const epochsLeft = count - this.newestEpoch();
     return epochsLeft < count * RESERVE || bytesLeft < areaBytes * RESERVE;
   }
 
-  /** The highest epoch that any thread acts under, in one load; see WriteOnceRegisters.highestHint. */
+  /**
+   * Returns the highest epoch that any thread is using, with one load. See WriteOnceRegisters.highestHint.
+   */
   newestEpoch(): number {
     return this.#registers.highestHint();
   }
@@ -53,7 +58,7 @@ export class LayoutStore {
   }
 }
 
-/** The latest projection as a map, built anew only when the epoch has changed. */
+/** Caches the latest projection as a ProjectionMap, and rebuilds it when the epoch changes. */
 export class LatestProjection {
   readonly #store: LayoutStore;
   #map: ProjectionMap | undefined;
@@ -65,7 +70,7 @@ export class LatestProjection {
   map(): ProjectionMap {
     if (this.#map?.epoch === this.#store.newestEpoch()) return this.#map;
     const projection = this.#store.latest();
-    assert(projection !== undefined, 'the first projection is installed');
+    assert(projection !== undefined, 'the first projection must be installed');
     this.#map = new ProjectionMap(projection);
     return this.#map;
   }

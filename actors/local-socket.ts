@@ -1,8 +1,10 @@
 /**
- * Local sockets of one log: where they are, and how a peer introduces itself, in one line. Linux and Windows
- * have names for them that are in no file system. Elsewhere they are files, with short paths: macOS takes 103
- * bytes. Node removes such a file with the thread that listens there, but not when a signal or process.exit()
- * ends the process: the next one that listens does.
+ * Helpers for the local sockets through which the threads of a log detect each other's exits. A peer
+ * introduces itself by sending one line.
+ *
+ * On Linux and Windows, socket names live outside the file system. Elsewhere sockets are files, whose paths
+ * must be short (103 bytes on macOS). Node removes the file when the listening thread exits, but not when a
+ * signal or process.exit() ends the process. The next process that listens removes such stale files.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, readSync, statSync, unlinkSync } from 'node:fs';
@@ -11,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TangoError } from '../common/tango-error.ts';
 
-/** Structured-cloneable: where a thread listens, and what the others say first. */
+/** The path at which a thread listens, and the secret that peers must send first. It can be cloned. */
 export interface SocketAddress {
   readonly path: string;
   readonly secret: string;
@@ -21,9 +23,9 @@ type Platform = typeof process.platform;
 
 const LINE_BYTES_MAX = 4096;
 const FILE_PATH_BYTES_MAX = 103;
-/** Of a number that is added to a path. */
+/** The space reserved for a numeric suffix of the path. */
 const SUFFIX_BYTES = 11;
-/** As many as the system allows: all threads may attach at once. */
+/** The backlog is as large as systems allow, because all threads may attach at once. */
 const BACKLOG = 4096;
 const FILE_NAME = /^tangolog-(\d+)-[\da-f]{12}(?:-\d+)?$/;
 
@@ -43,31 +45,31 @@ function folderFor(name: string): string {
   return bytes <= FILE_PATH_BYTES_MAX ? tmpdir() : '/tmp';
 }
 
-/** Listens at `path`, and keeps no process alive. ERR_UNSUPPORTED when the system does not allow it. */
+/** Listens at `path` without keeping the process alive. Rejects with ERR_UNSUPPORTED if that fails. */
 export async function listen(server: Server, path: string): Promise<void> {
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      // A listener shared by the processes of a cluster would not be in this one. Throws where Node's
-      // permission model forbids it.
+      // Without `exclusive`, node:cluster would create the listener in the primary process. The call throws
+      // if Node's permission model forbids it.
       server.listen({ path, exclusive: true, backlog: BACKLOG }, resolve);
     });
   } catch (cause) {
-    const text = 'the threads of a log meet at a local socket, which the system refuses';
+    const text = 'cannot listen on the local socket that connects the threads of a log';
     throw new TangoError('ERR_UNSUPPORTED', `${text}: ${(cause as Error).message}`, { cause });
   }
-  // One connection that cannot be accepted is its peer's matter.
+  // Ignore failures to accept a connection. The connecting peer handles them.
   server.on('error', () => {});
   server.unref();
 }
 
-/** Removes what processes that have ended abruptly have left in `folder`, as far as that can be. */
+/** Removes stale socket files that crashed processes left in `folder`. Errors are ignored. */
 export function removeLeftSockets(folder: string): void {
   for (const path of leftSockets(folder)) {
     try {
       if (lstatSync(path).isSocket()) unlinkSync(path);
     } catch {
-      // Another process was faster, or it is not ours to remove.
+      // Another process has already removed the file, or we lack the permission.
     }
   }
 }
@@ -80,7 +82,7 @@ function leftSockets(folder: string): string[] {
     });
     return names.map((name) => join(folder, name));
   } catch {
-    // The folder may not be listed.
+    // The folder is not readable.
     return [];
   }
 }
@@ -94,10 +96,10 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** Whether more peers wait to be accepted than the system allows: worth another try. */
+/** Returns true if connecting failed because the listener's backlog is full, so a retry may succeed. */
 export function isCrowded(error: unknown, path: string): boolean {
   const { code } = error as NodeJS.ErrnoException;
-  // Some systems refuse as if no thread listened. The file is there for as long as one does.
+  // Some systems report a full backlog as ECONNREFUSED. The socket file shows that a listener exists.
   return code === 'EAGAIN' || (code === 'ECONNREFUSED' && isSocketFile(path));
 }
 
@@ -106,11 +108,11 @@ function isSocketFile(path: string): boolean {
 }
 
 /**
- * Whether the thread that listens at `path` has closed this connection. Does not need the event loop, and
- * does not block. The peer must have nothing left to send.
+ * Returns whether the thread that listens at `path` has closed this connection. It neither blocks nor needs
+ * the event loop. The peer must have no more data to send.
  */
 export function hasPeerClosed(socket: Socket, path: string): boolean {
-  // Node has already seen the end, and has not emitted 'close' yet.
+  // Node has already seen the end of the stream, but has not emitted 'close' yet.
   if (socket.destroyed || socket.readableEnded) return true;
   const { fd = -1 } = (socket as { _handle?: { fd?: number } })._handle ?? {};
   try {
@@ -119,13 +121,13 @@ export function hasPeerClosed(socket: Socket, path: string): boolean {
     if (process.platform === 'win32') statSync(path);
     return false;
   } catch (error) {
-    // An open connection without data fails with EAGAIN.
+    // Reading an open connection that has no data fails with EAGAIN.
     const { code } = error as NodeJS.ErrnoException;
     return code === 'ECONNRESET' || code === 'ENOENT';
   }
 }
 
-/** Calls `onLine` once, with the first line; a peer that sends too much of it is cut off. */
+/** Calls `onLine` once, with the first line received. Disconnects a peer whose line is too long. */
 export function readLine(socket: Socket, onLine: (line: string) => void): void {
   let text = '';
   const onData = (data: Buffer): void => {

@@ -1,5 +1,5 @@
 /**
- * Message ⇄ words of a mailbox record. Allocates nothing.
+ * Encodes a Message as a mailbox record and decodes it again, without allocating.
  *
  *   word 0  length in words     4  position, low
  *        1  to | from << 16     5  position, high 21 bits | outcome << 24
@@ -12,14 +12,14 @@ import { EXTRA_WORDS_MAX, type Message } from './message.ts';
 
 export const MESSAGE_HEADER_WORDS = 8;
 export const MESSAGE_WORDS_MAX = MESSAGE_HEADER_WORDS + EXTRA_WORDS_MAX;
-/** Epochs share a word with the type. */
+/** Epochs have 24 bits, because they share a word with the message type. */
 export const EPOCH_MAX = 0xff_ffff;
 
 export function messageWords(message: Message): number {
   return MESSAGE_HEADER_WORDS + message.extraCount;
 }
 
-/** Writes words 1… of a record of messageWords(message) words that starts at `at`. */
+/** Writes the message as a record of messageWords(message) words, starting at index `at`. */
 export function encodeMessage(message: Message, words: Int32Array, at: number): void {
   words[at] = MESSAGE_HEADER_WORDS + message.extraCount;
   words[at + 1] = message.to | (message.from << 16);
@@ -33,10 +33,10 @@ export function encodeMessage(message: Message, words: Int32Array, at: number): 
   for (let i = 0; i < message.extraCount; i++) words[at + MESSAGE_HEADER_WORDS + i] = extra[i];
 }
 
-/** Reads the record that starts at `at`; every length is checked before it is used. */
+/** Reads the record that starts at index `at`. The length is validated before it is used. */
 export function decodeMessage(message: Message, words: Int32Array, at: number): void {
   const extraCount = words[at] - MESSAGE_HEADER_WORDS;
-  assert(extraCount >= 0 && extraCount <= EXTRA_WORDS_MAX, 'a message has a legal length');
+  assert(extraCount >= 0 && extraCount <= EXTRA_WORDS_MAX, 'a message must have a legal length');
   const route = words[at + 1];
   message.to = route & 0xffff;
   message.from = route >>> 16;

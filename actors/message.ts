@@ -1,12 +1,13 @@
-/** One message between actors. A thread reuses one to receive and one to send: nothing is allocated. */
+/** Messages between actors. To avoid allocation, a thread reuses one Message to receive and one to send. */
 
 export type ActorId = number;
 
-/** Words of `extra` that a message can carry at most: stream ids, or stream headers. */
+/** The maximum number of words in `extra`, which carries stream ids or stream headers. */
 export const EXTRA_WORDS_MAX = 320;
 
 /**
- * What they mean: docs/internals/messages.md. Requests are verbs; replies are facts, and follow them by one.
+ * The message types, described in docs/internals/messages.md. Requests are named as verbs and replies in
+ * the past tense. A reply's type is its request's type + 1.
  */
 export const MessageType = {
   SEQUENCER_NEXT: 1,
@@ -50,21 +51,23 @@ export class Message {
   type = 0;
   from: ActorId = 0;
   to: ActorId = 0;
-  /** Chosen by the requester, returned by the reply. */
+  /** An id that the requester chooses and the reply echoes. */
   operation = 0;
-  /** Incarnation of the requester's thread, returned by the reply: an index has many tenants. */
+  /**
+   * The incarnation of the requesting thread, which the reply echoes. Thread indexes alone are not unique.
+   */
   tenant = 0;
   epoch = 0;
-  /** A position, an address or a mark: a safe integer, never negative. */
+  /** A position, an address or a mark. It is a non-negative safe integer. */
   position = 0;
-  /** Outcome of a reply, or a request's small argument. */
+  /** The outcome in a reply, or a small argument in a request. */
   outcome = 0;
   /** A reference, a count or a second small argument. */
   value = 0;
   extraCount = 0;
   readonly extra: Int32Array = new Int32Array(EXTRA_WORDS_MAX);
 
-  /** Fills the message as a reply to `request`, with everything but the outcome cleared. */
+  /** Turns this message into a reply to `request`, and clears `value` and `extra`. */
   replyTo(request: RequestHead, type: number, outcome: number): this {
     this.type = type;
     this.from = request.to;

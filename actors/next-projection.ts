@@ -1,14 +1,16 @@
 /**
- * From a projection to the next (protocol.md#projection). Pure: the caller seals the units that these
- * functions ask about, then proposes what they return to the layout store.
+ * Pure functions that compute the next projection from the current one (protocol.md#projection). The caller
+ * first seals the units that a function queries, and then proposes the result to the layout store.
  *
  *   [from ──────────────────────────── ∞)   A, B      B is lost, X is a spare
  *   [from ────────── s)                     A         withoutUnits, at once
  *                    [s ────────────── ∞)   A, X
  *   [from ──────────────────────────── ∞)   A, X      joined, when X holds the rows below s, too
  *
+ * A "row" is one position in each extent of a range, and corresponds to one address in each unit.
+ *
  * Invariant: no step changes the address of a position that may have been granted. `s` is a whole number of
- * rounds above `from`, so extents that lost nothing keep their mapping, and their units need no seal.
+ * rows above `from`, so extents that lost no unit retain their mapping, and their units need no seal.
  */
 import { assert } from '../shared-memory/assert.ts';
 import type { UnitId } from './actor-ids.ts';
@@ -22,16 +24,16 @@ import {
   rowsOf,
 } from './projection.ts';
 
-/** 1 + the highest address ever claimed in a unit; 0 for a unit that cannot be read. */
+/** Returns 1 + the highest address ever claimed in a unit, or 0 if the unit cannot be read. */
 export type WrittenLimitOf = (unit: UnitId) => number;
 
 interface Refill {
-  /** Wiped units that serve nothing yet, in the order in which they are handed out. */
+  /** Wiped, unused units, in the order in which they are to be assigned. */
   readonly spares: readonly UnitId[];
   readonly replicas: number;
-  /** Asked about the affected extents, whose units are sealed; about all if one has no survivor. */
+  /** Called for the (sealed) units of the affected extents, or of all extents if one has no survivor. */
   readonly writtenLimitOf: WrittenLimitOf;
-  /** Every position that may have been written is below it; 0 if not known. */
+  /** An upper bound for the positions that may have been written, or 0 if it is unknown. */
   readonly tail?: number;
 }
 
@@ -40,30 +42,33 @@ interface Refilled {
   readonly taken: UnitId[];
 }
 
-/** A copy that is owed: rows of an extent that a unit of its lineage does not hold yet. */
+/** A pending copy: rows of an extent that are missing from a unit that later joined the same chain. */
 export interface Rebuild {
   readonly unit: UnitId;
-  /** Index of the range in its projection, and of the extent in the range. */
+  /** The index of the range in the projection; `extent` is the index of the extent in that range. */
   readonly range: number;
   readonly extent: number;
-  /** Addresses [from, to), the same in `source` and `unit`. */
+  /** The addresses to copy are [from, to). They are the same in `source` and `unit`. */
   readonly from: number;
   readonly to: number;
-  /** The tail of the extent's chain: it holds what is complete. */
+  /** The last unit of the extent's chain, which holds only complete writes. */
   readonly source: UnitId;
 }
 
-/** Same content, next epoch: what a seal is rolled forward to when nothing else is known of it. */
+/** Returns the same mapping in the next epoch. It follows a seal whose purpose is unknown. */
 export function cloned(current: Projection): Projection {
   return succeeding(current, current.ranges);
 }
 
-/** `next` with a new sequencer, or NO_SEQUENCER. Every unit of the active range is sealed. */
+/** Returns `next` with a new sequencer, or NO_SEQUENCER. All units of the active range must be sealed. */
 export function withSequencer(next: Projection, sequencer: ActorId): Projection {
   return { ...next, sequencer, sequencerSince: next.epoch };
 }
 
-/** Spares take part from `s` on, at the END of their chains; `rebuildOf` says what is owed to them below. */
+/**
+ * Removes the `lost` units. Spares join at the END of the affected chains, starting at position `s` (see
+ * the diagram above). rebuildOf() then finds the earlier rows that must be copied to them.
+ */
 export function withoutUnits(
   current: Projection,
   { lost, ...refill }: Refill & { readonly lost: ReadonlySet<UnitId> },
@@ -77,18 +82,20 @@ export function withoutUnits(
   return refilledRanges(current, ranges, affected, refill);
 }
 
-/** Gives spares to the short chains of the active range; undefined if there is nothing to do. */
+/** Adds spares to the short chains of the active range. Returns undefined if there is nothing to do. */
 export function refilled(current: Projection, refill: Refill): Refilled | undefined {
   const short = activeOf(current.ranges).extents.map(({ chain }) => chain.length < refill.replicas);
   if (refill.spares.length === 0 || !short.includes(true)) return undefined;
   return refilledRanges(current, current.ranges, short, refill);
 }
 
-/** From `at` on, where no position was granted, positions are spread over one more extent per chain. */
+/**
+ * Adds one extent for each of `chains`, starting at position `at`. No position from `at` on may be granted.
+ */
 export function grown(current: Projection, chains: readonly UnitId[][], at: number): Projection {
   const active = activeOf(current.ranges);
   const { from, extents } = active;
-  assert(at >= from, 'a range begins where the active one ends, or replaces it');
+  assert(at >= from, 'a new range must not begin below the active range');
   checkFresh(current, chains.flat());
   const continued = extents.map(({ chain, start }, i) => ({
     chain,
@@ -101,7 +108,7 @@ export function grown(current: Projection, chains: readonly UnitId[][], at: numb
   return succeeding(current, [...earlier, ...ended, { from: at, extents: [...alive, ...added] }]);
 }
 
-/** The first copy that is owed, in log order, then chain order; undefined if there is none. */
+/** Returns the first pending copy, ordered by range and then by chain, or undefined if there is none. */
 export function rebuildOf({ ranges }: Projection): Rebuild | undefined {
   for (const [r, range] of ranges.entries()) {
     for (const [e, { chain, start }] of range.extents.entries()) {
@@ -115,7 +122,9 @@ export function rebuildOf({ ranges }: Projection): Rebuild | undefined {
   return undefined;
 }
 
-/** `rebuild`, which is `rebuildOf(current)`, is complete: its unit joins at the END of the extent's chain. */
+/**
+ * Adds the rebuilt unit to the END of its extent's chain. `rebuild` is the completed `rebuildOf(current)`.
+ */
 export function joined(current: Projection, rebuild: Rebuild): Projection {
   const { unit, range: r, extent: e } = rebuild;
   const range = current.ranges[r];
@@ -124,13 +133,13 @@ export function joined(current: Projection, rebuild: Rebuild): Projection {
     extent?.start === rebuild.from &&
       extent.start + rowsOf(range, e) === rebuild.to &&
       extent.chain[extent.chain.length - 1] === rebuild.source,
-    'a rebuild is of this projection',
+    'a rebuild must belong to this projection',
   );
   const extents = range.extents.with(e, { ...extent, chain: [...extent.chain, unit] });
   return succeeding(current, current.ranges.with(r, { ...range, extents }));
 }
 
-/** The ranges that end at or below `position`, which is trimmed, become one without a replica. */
+/** Replaces the ranges that end at or below the trimmed `position` with a single range without replicas. */
 export function forgetRanges(ranges: readonly Range[], position: number): readonly Range[] {
   const kept = ranges.filter(({ to }) => to === undefined || to > position);
   const to = kept[0].from;
@@ -149,10 +158,10 @@ function activeOf(ranges: readonly Range[]): Range {
 
 function checkFresh(current: Projection, units: readonly UnitId[]): void {
   const serving = new Set(new ProjectionMap(current).units());
-  assert(!units.some((unit) => serving.has(unit)), 'a unit that is added serves nothing yet');
+  assert(!units.some((unit) => serving.has(unit)), 'an added unit must not already be in the projection');
 }
 
-/** `ranges`: of `current`, without what it lost. Spares go to the affected extents alone. */
+/** Adds spares to the affected extents only. `ranges` are the ranges of `current` without the lost units. */
 function refilledRanges(
   current: Projection,
   ranges: readonly Range[],
@@ -166,9 +175,9 @@ function refilledRanges(
   const taken = handOut(spares, short, replicas);
   if (taken.length === 0) return { projection: succeeding(current, ranges), taken };
 
-  // An extent without a survivor may have held anything below the log's tail, and a spare must not answer
-  // `unwritten` for it: then all are asked. It may even have lost its units, and what they told, an epoch
-  // ago.
+  // An extent without a survivor may have held any position below the log's tail, and a spare must not
+  // report such a position as unwritten. So query all extents, and also use the known tail: the extent may
+  // have lost its units, and with them their limits, in an earlier epoch.
   const isUnknown = extents.some(({ chain }, i) => affected[i] && chain.length === 0);
   const slowTail = affectedTail(current, affected, isUnknown, writtenLimitOf);
   const tail = isUnknown ? Math.max(slowTail, knownTail) : slowTail;
@@ -196,7 +205,7 @@ function handOut(spares: readonly UnitId[], chains: readonly UnitId[][], most: n
   return taken;
 }
 
-/** The slow tail over the affected extents, or `all` of them; lost units included. */
+/** Computes the slow tail over the affected extents, or over all if `all` is set. Lost units are included. */
 function affectedTail(
   current: Projection,
   affected: readonly boolean[],
@@ -217,7 +226,7 @@ interface Rows {
   readonly to: number;
 }
 
-/** The first unit that continues this chain in a later range and could hold its rows, too. */
+/** Returns the first unit that extends this chain in a later range and has the addresses `rows` unused. */
 function missingFrom(
   ranges: readonly Range[],
   r: number,
@@ -244,7 +253,7 @@ function isUsed(ranges: readonly Range[], unit: UnitId, rows: Rows): boolean {
   );
 }
 
-/** Neighbours of the same mapping become one range. */
+/** Merges adjacent ranges that continue the same mapping. */
 function coalesced(ranges: readonly Range[]): Range[] {
   const merged: Range[] = [];
   for (const range of ranges) {
@@ -261,7 +270,7 @@ function continues(last: Range, { from, extents }: Range): boolean {
   if (extents.length !== last.extents.length) return false;
   return extents.every(({ chain, start }, i) => {
     const before = last.extents[i];
-    // Unit ids have no commas.
+    // Comparing the chains as strings is safe, because unit ids are numbers.
     return start === before.start + rows && `${chain}` === `${before.chain}`;
   });
 }

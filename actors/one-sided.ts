@@ -1,4 +1,7 @@
-/** The direct link, and all seals: these steps need no actor thread that lives. The caller is in flight. */
+/**
+ * Executes a request in the calling thread instead of sending it to an actor, so it works even if the
+ * actor's thread is dead. The direct link and all seals use it. The caller must be in flight.
+ */
 import { isUnitActor, unitIndexOf } from './actor-ids.ts';
 import type { LogMemory } from './log-memory.ts';
 import type { Message } from './message.ts';
@@ -14,7 +17,7 @@ export class OneSided {
     this.sequencer = sequencer;
   }
 
-  /** Does what the request's receiver would do, and fills `reply` as it would. */
+  /** Handles `request` exactly as its receiver would, and writes the result to `reply`. */
   serve(request: Message, reply: Message): void {
     if (!isUnitActor(request.to)) return this.sequencer.serve(request, reply);
     serveUnit(this.#memory.unit(unitIndexOf(request.to)), request, reply);

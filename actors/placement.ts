@@ -1,4 +1,4 @@
-/** Which actor lives on which thread: a plan at open, and a table in shared memory from then on. */
+/** Assigns actors to threads when a log is opened. Afterwards the HomeTable in shared memory tracks them. */
 import type { HomeTable } from '../shared-memory/home-table.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Directory } from './actor-host.ts';
@@ -17,34 +17,38 @@ export interface Placement {
   readonly units: readonly ThreadIndex[];
 }
 
-/** Threads for the sequencer and the storage units. */
+/** The maximum number of threads for the sequencer and the storage units. */
 export const ACTOR_THREADS_MAX = 64;
 
-/** As many actor threads as leave the clients room: one on up to four cores, then a quarter of the cores. */
+/** Returns the default number of actor threads: a quarter of the cores, and at least one. */
 export function actorThreadsFor(cores: number): number {
   return Math.min(ACTOR_THREADS_MAX, Math.max(1, Math.floor(cores / 4)));
 }
 
-/** The thread that waits for the disk; NO_THREAD: the log is not kept there. */
+/** Returns the journal's thread, or NO_THREAD if the log is not on disk. */
 export function journalThread(threads: ActorThreads): ThreadIndex {
   return threads.isKept === true ? outsideThread(threads) : NO_THREAD;
 }
 
-/** The thread that speaks to the cluster; NO_THREAD: the log is this process's alone. */
+/** Returns the gateway's thread, or NO_THREAD if the log is not shared by a cluster. */
 export function gatewayThread(threads: ActorThreads): ThreadIndex {
   return threads.isClustered === true ? outsideThread(threads) : NO_THREAD;
 }
 
-/** One of those two: it waits for what is outside of the process, and so hosts nothing else. */
+/** Returns the thread of the journal or the gateway. It waits for I/O, so it hosts no other actor. */
 export function outsideThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {
   return isKept === true || isClustered === true ? actorThreads - 2 : NO_THREAD;
 }
 
+/** Returns the number of threads that can host the sequencer and the storage units. */
 export function hostingThreads(threads: ActorThreads): number {
   return threads.actorThreads - (outsideThread(threads) === NO_THREAD ? 1 : 2);
 }
 
-/** Sequencer on the first thread, units on the others; replicas of one chain apart, if there are enough. */
+/**
+ * Places the sequencer on the first thread, and the units round robin on the others. With enough threads,
+ * the replicas of a chain are on different threads.
+ */
 export function placeActors(actorThreads: number, units: number): Placement {
   const unitThreads = Array.from({ length: units }, (_, unit) =>
     actorThreads === 1 ? 0 : 1 + (unit % (actorThreads - 1)),
@@ -52,6 +56,7 @@ export function placeActors(actorThreads: number, units: number): Placement {
   return { actorThreads, sequencer: 0, units: unitThreads };
 }
 
+/** Writes the initial placement to the HomeTable. */
 export function settle(homes: HomeTable, placement: Placement): void {
   homes.move(homeIndexOf(sequencerActor(0)), placement.sequencer);
   placement.units.forEach((thread, unit) => {

@@ -1,42 +1,57 @@
 /**
- * Projections (protocol.md#projection): which chain and which local address a position lives at, in one
- * epoch.
+ * A projection maps each position to a chain and to a local address, for one epoch
+ * (protocol.md#projection).
  *
  *   position ──▶ range ──▶ extent (position − from) mod n ──▶ address start + (position − from) ÷ n
  *
- * All replicas of an extent keep a position at the same address.
+ * All replicas of an extent store a position at the same address.
  */
 import { assert } from '../shared-memory/assert.ts';
 import type { UnitId } from './actor-ids.ts';
 import type { ActorId } from './message.ts';
 
-/** Without a sequencer, appenders probe from the slow tail (protocol.md#no-sequencer). */
+/**
+ * Marks a projection without a sequencer. Appends then probe from the slow tail (protocol.md#no-sequencer).
+ */
 export const NO_SEQUENCER: ActorId = 0;
 
-/** A chain of replicas, head first, and where in its units the range begins. */
+/** One chain of replicas within a {@link Range}, and the address at which the range begins in its units. */
 export interface Extent {
-  /** Empty: every replica of these positions is lost. */
+  /** The storage units that hold the replicas, head first. It is empty if all replicas are lost. */
   readonly chain: readonly UnitId[];
+  /** The address, within each unit of the chain, of the first position that this extent holds. */
   readonly start: number;
 }
 
-/** Positions [from, to) spread round robin over the extents; no `to`: the active range. */
+/**
+ * The log positions [from, to), which are assigned round robin to a list of extents. With `n` extents,
+ * position `p` belongs to extent `(p - from) % n`.
+ */
 export interface Range {
+  /** The first position of the range. */
   readonly from: number;
+  /** The first position after the range. It is absent for the last range, which has no end. */
   readonly to?: number;
+  /** The chains that store the positions of this range. */
   readonly extents: readonly Extent[];
 }
 
+/**
+ * The layout of a log during one epoch: which storage units hold each position, and which sequencer grants
+ * positions. Each reconfiguration installs a new projection.
+ */
 export interface Projection {
-  /** From 1; a unit refuses requests whose epoch is at or below its sealed epoch. */
+  /** The version of this projection. It starts at 1 and increases by one with each reconfiguration. */
   readonly epoch: number;
+  /** The id of the sequencer, or 0 if the log runs without one. */
   readonly sequencer: ActorId;
-  /** Epoch of the projection that named this sequencer; its stream state is of that build. */
+  /** The epoch in which the current sequencer was appointed and its state was built. */
   readonly sequencerSince: number;
-  /** Disjoint, ascending, from 0; the last one is active. */
+  /** The ranges, in ascending order and without gaps from position 0. New entries go to the last range. */
   readonly ranges: readonly Range[];
 }
 
+/** Returns the projection of a new log, which divides `units` into chains of `replicas` units. */
 export function firstProjection(units: number, replicas: number, sequencer: ActorId): Projection {
   const extents: Extent[] = [];
   for (let unit = 0; unit < units; unit += replicas) {
@@ -46,50 +61,52 @@ export function firstProjection(units: number, replicas: number, sequencer: Acto
   return { epoch: 1, sequencer, sequencerSince: 1, ranges: [{ from: 0, extents }] };
 }
 
+/** Throws InvariantError if the projection is malformed. */
 export function checkProjection(projection: Projection): void {
   const { epoch, sequencerSince, ranges } = projection;
-  assert(Number.isSafeInteger(epoch) && epoch >= 1, 'an epoch is a positive integer');
+  assert(Number.isSafeInteger(epoch) && epoch >= 1, 'an epoch must be a positive integer');
   const named = Number.isSafeInteger(sequencerSince) && sequencerSince >= 1;
-  assert(named && sequencerSince <= epoch, 'a sequencer is named by this projection or before');
-  assert(ranges.length > 0 && ranges[0].from === 0, 'the ranges start at position 0');
-  /** Per unit, the addresses that earlier ranges use. */
+  assert(named && sequencerSince <= epoch, 'sequencerSince must be from 1 to the current epoch');
+  assert(ranges.length > 0 && ranges[0].from === 0, 'the ranges must start at position 0');
+  /** For each unit, the end of the addresses that earlier ranges use. */
   const usedTo = new Map<UnitId, number>();
   for (const [i, range] of ranges.entries()) {
-    assert(Number.isSafeInteger(range.from), 'a range begins at a position');
-    assert(range.extents.length > 0, 'a range has extents');
+    assert(Number.isSafeInteger(range.from), 'a range must begin at an integer position');
+    assert(range.extents.length > 0, 'a range must have at least one extent');
     checkExtents(range, usedTo);
     const next = ranges[i + 1];
-    if (next === undefined) assert(range.to === undefined, 'the last range is active');
-    else assert(range.to === next.from && range.to > range.from, 'ranges follow each other');
+    if (next === undefined) assert(range.to === undefined, 'the last range must have no end');
+    else assert(range.to === next.from && range.to > range.from, 'ranges must be contiguous and not empty');
   }
 }
 
 function checkExtents(range: Range, usedTo: Map<UnitId, number>): void {
   const inRange = new Set<UnitId>();
   for (const [i, { chain, start }] of range.extents.entries()) {
-    assert(Number.isSafeInteger(start) && start >= 0, 'an extent begins at an address');
+    assert(Number.isSafeInteger(start) && start >= 0, 'an extent must begin at a valid address');
     const end = start + rowsOf(range, i);
     for (const unit of chain) {
-      assert(!inRange.has(unit), 'a unit is in one place of a range');
-      assert(start >= (usedTo.get(unit) ?? 0), 'two ranges share no address of a unit');
+      assert(!inRange.has(unit), 'a unit must appear in only one place of a range');
+      assert(start >= (usedTo.get(unit) ?? 0), 'two ranges must not share an address of a unit');
       inRange.add(unit);
       usedTo.set(unit, end);
     }
   }
 }
 
-/** Addresses that the range uses in each replica of one of its extents; no end: Infinity. */
+/** Returns how many addresses the range uses in each unit of an extent, or Infinity for the active range. */
 export function rowsOf({ from, to, extents }: Range, extent: number): number {
   return to === undefined
     ? Number.POSITIVE_INFINITY
     : rowsBefore(to - from, extent, extents.length);
 }
 
-/** How many of a range's first `positions` lie in the extent. */
+/** Returns how many of a range's first `positions` positions belong to the extent with index `extent`. */
 export function rowsBefore(positions: number, extent: number, extents: number): number {
   return Math.max(0, Math.ceil((positions - extent) / extents));
 }
 
+/** A validated projection, with methods that translate between positions and unit addresses. */
 export class ProjectionMap {
   readonly projection: Projection;
   readonly epoch: number;
@@ -136,7 +153,10 @@ export class ProjectionMap {
     return range.extents[index].start + (relative - index) / n;
   }
 
-  /** The slow tail (protocol.md#tail). `writtenLimitOf` gives 1 + the highest address written in a unit. */
+  /**
+   * Computes the slow tail (protocol.md#tail). `writtenLimitOf` returns 1 + a unit's highest written
+   * address.
+   */
   tailFrom(writtenLimitOf: (unit: UnitId) => number): number {
     const { from, extents } = this.active;
     const n = extents.length;
@@ -150,7 +170,10 @@ export class ProjectionMap {
     return tail;
   }
 
-  /** The first position without a slot, from each unit's first such address; `from` if a chain is lost. */
+  /**
+   * Returns the first position that has no slot, given each unit's first address without a slot. Returns
+   * the start of the active range if one of its chains is lost.
+   */
   limitFrom(addressLimitOf: (unit: UnitId) => number): number {
     const { from, extents } = this.active;
     if (extents.some(({ chain }) => chain.length === 0)) return from;
@@ -165,7 +188,7 @@ export class ProjectionMap {
     return limit;
   }
 
-  /** What a trim of all below `position` means: per unit the address below which all goes. Heads first. */
+  /** Translates a prefix trim at `position` into the address to trim below in each unit, heads first. */
   prefixAddresses(position: number, unitsOf = (chain: readonly UnitId[]) => chain) {
     const addresses: { unit: UnitId; address: number }[] = [];
     for (const { from, to, extents } of this.#ranges) {

@@ -1,12 +1,12 @@
 /**
- * How threads attach, and how the owner learns that one is gone although it only holds a cloned
- * handle: each attached thread keeps a local socket to the owner. The owner claims an index on
- * connection and gives it back on close, which the system does for a thread that dies, after its
- * last instruction. So there is no moment at which a death leaks an index.
+ * Registers attached threads with the owner of the log. The owner has no Worker object for such a thread,
+ * so each thread maintains a local socket connection instead. The owner claims a thread index when the
+ * connection opens, and releases it when the connection closes. If a thread dies, its socket is closed
+ * after its last instruction, so a death can never leak an index.
  *
  *   thread                      owner
  *     │── secret ─────────────────▶│
- *     │◀── index, incarnation ─────│  (or an error, then the end)
+ *     │◀── index, incarnation ─────│  (or an error, then a disconnect)
  *     │            …               │
  *     └── close, or death ────────▶│  retires its chunks, frees the index
  */
@@ -34,18 +34,19 @@ interface Registration {
   readonly incarnation: number;
 }
 
-const FOREIGN = 'the handle is of this log';
-/** Until the next try to connect where more threads wait than the system allows. */
+const FOREIGN = 'the handle does not belong to this log';
+/** The delay before retrying a connection when the listener's backlog is full. */
 const CROWDED_MS = 10;
-/** The least time between two system calls that check for the owner's end. */
+/** The minimum interval between two system calls that check whether the owner has exited. */
 const PROBE_MS = 100;
 
 type Answer = Registration | { readonly error: unknown };
 
+/** The owner's side of the protocol. */
 export class Registrar {
   readonly address: SocketAddress;
   readonly #server: Server;
-  /** Every open connection: of threads that are registered, and of those that are not (yet). */
+  /** All open connections, whether or not their thread has registered. */
   readonly #sockets = new Set<Socket>();
   readonly #memory: LogMemory;
   readonly #flight: Flight;
@@ -62,7 +63,12 @@ export class Registrar {
     server.on('connection', (socket) => this.#admit(socket));
   }
 
-  /** Keeps no process alive. `first`: the first index that is given out. `flight`: of this thread. */
+  /**
+   * Starts listening, without keeping the process alive.
+   *
+   * @param flight The calling thread's flight.
+   * @param first The lowest thread index to assign.
+   */
   static async listen(memory: LogMemory, flight: Flight, first: ThreadIndex): Promise<Registrar> {
     const server = createServer();
     const registrar = new Registrar(server, memory, flight, first);
@@ -76,7 +82,7 @@ export class Registrar {
     return this.#attached;
   }
 
-  /** Stops listening and lets every attached thread know by closing its socket. */
+  /** Stops listening, and notifies every attached thread by closing its socket. */
   async close(): Promise<void> {
     this.#closed = true;
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
@@ -86,9 +92,9 @@ export class Registrar {
 
   #admit(socket: Socket): void {
     socket.unref();
-    // A peer that vanishes ends in 'close' like one that leaves.
+    // Treat a broken connection like a closed one: both end in 'close'.
     socket.on('error', () => socket.destroy());
-    // A connection that arrived while the server was closing: nothing else would end it.
+    // This connection arrived while the server was closing, so nothing else would close it.
     if (this.#closed) return void socket.destroy();
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
@@ -96,7 +102,7 @@ export class Registrar {
       const isOurs = line === this.address.secret;
       const answer = isOurs ? this.#claim() : refusal('ERR_INVALID_ARGUMENT', FOREIGN);
       const text = `${JSON.stringify(answer)}\n`;
-      // A refused peer is disconnected, whether it closes its end or not.
+      // Disconnect a rejected peer even if it does not close its own end.
       if ('error' in answer) return void socket.end(text, () => socket.destroy());
       this.#attached++;
       socket.once('close', () => this.#gone(answer));
@@ -107,17 +113,17 @@ export class Registrar {
   #claim(): Answer {
     const { threads, processes } = this.#memory;
     if (processes !== undefined && !hasNumbers(threads.numbered())) {
-      const rule = 'no more threads can attach in the life of this process';
-      return refusal('ERR_TOO_MANY_THREADS', `${rule}: open the log in another`);
+      const rule = 'this process has used up its thread numbers, so no more threads can attach';
+      return refusal('ERR_TOO_MANY_THREADS', `${rule}; open the log in another process`);
     }
     const thread = threads.claim(this.#firstClient, threads.count);
     if (thread !== NO_THREAD) return { thread, incarnation: threads.incarnation(thread) };
     const most = threads.count - this.#firstClient + 1;
-    const text = `no thread index is left: attachMax=${most}, the owner included`;
+    const text = `too many threads are attached: attachMax=${most}, including the owner`;
     return refusal('ERR_TOO_MANY_THREADS', text);
   }
 
-  /** The thread is past its last instruction. */
+  /** Cleans up after a thread that has exited or detached, and so no longer writes to shared memory. */
   #gone({ thread, incarnation }: Registration): void {
     this.#attached--;
     this.#memory.threads.markExited(thread, incarnation);
@@ -127,6 +133,7 @@ export class Registrar {
   }
 }
 
+/** The attached thread's side of the protocol. */
 export class Attachment {
   readonly registration: Registration;
   readonly #socket: Socket;
@@ -140,7 +147,10 @@ export class Attachment {
     this.registration = registration;
   }
 
-  /** Claims an index. ERR_TOO_MANY_THREADS, ERR_CLOSED. `onClosed`: the owner goes; not after leave(). */
+  /**
+   * Connects to the owner and obtains a thread index. Rejects with ERR_TOO_MANY_THREADS or ERR_CLOSED.
+   * `onClosed` is called if the owner closes the log or exits, unless leave() was called first.
+   */
   static async register(address: SocketAddress, onClosed: () => void): Promise<Attachment> {
     const socket = await connected(address.path);
     const answer = await new Promise<Answer>((resolve, reject) => {
@@ -168,13 +178,15 @@ export class Attachment {
     socket.on('error', () => socket.destroy());
     socket.once('close', onClosed);
     socket.resume();
-    // The registration alone keeps no thread alive.
+    // The connection must not keep this thread alive.
     socket.unref();
     return new Attachment(socket, address.path, answer);
   }
 
   /**
-   * For a thread whose event loop is blocked, and which therefore gets no `onClosed`. Cheap to call often.
+   * Checks whether the owner has closed the connection. It is meant for a thread whose event loop is
+   * blocked, and which therefore gets no `onClosed`. The check is rate-limited, so it is cheap to call
+   * often.
    */
   readonly isOwnerGone = (): boolean => {
     if (!this.#isOwnerGone && performance.now() >= this.#nextProbeMs) {
@@ -184,7 +196,7 @@ export class Attachment {
     return this.#isOwnerGone;
   };
 
-  /** Gives the index back; settles once the socket is closed. */
+  /** Releases the thread index, and resolves once the socket is closed. */
   async leave(): Promise<void> {
     this.#socket.removeAllListeners('close');
     if (this.#socket.destroyed) return;
@@ -196,7 +208,10 @@ export class Attachment {
   }
 }
 
-/** Waits where many threads attach at once. ERR_CLOSED when the owner does not listen. */
+/**
+ * Connects to the owner, retrying while its backlog is full. Rejects with ERR_CLOSED if it is not
+ * listening.
+ */
 async function connected(path: string): Promise<Socket> {
   for (;;) {
     const socket = connect(path);
@@ -211,7 +226,7 @@ async function connected(path: string): Promise<Socket> {
 }
 
 function closedError(cause: unknown): TangoError {
-  const text = 'the log is closed, or the thread that opened it has ended';
+  const text = 'the log is closed, or the thread that opened it has exited';
   return new TangoError('ERR_CLOSED', text, { cause });
 }
 

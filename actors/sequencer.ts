@@ -1,8 +1,10 @@
 /**
- * The sequencer: hands out positions and, per stream, the positions before. A grant is permission; the
- * write decides. Its state is in shared memory, under a lock that names its owner; so the sequencer's
- * actor takes the step for a client that sends messages, or the client takes it itself. Invariant:
- * neither epoch nor tail ever decreases.
+ * The sequencer grants positions, and returns the previous positions of each stream with the grant. A grant
+ * is only permission to try a position; the write decides who gets it.
+ *
+ * The state is in shared memory, under a lock that records its holder. A request can therefore be executed
+ * either by the sequencer's actor or by the client itself. Invariant: neither the epoch nor the tail ever
+ * decreases.
  */
 
 import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
@@ -12,40 +14,45 @@ import type { Actor, ActorContext } from './actor.ts';
 import { STREAMS_PER_ENTRY_MAX } from './config.ts';
 import { Message, MessageType } from './message.ts';
 
-/** Outcomes of SEQUENCER_NEXT beyond SlotOutcome.OK, SEALED and FULL. */
+/** This and the following codes are outcomes of SEQUENCER_NEXT, besides SlotOutcome.OK, SEALED and FULL. */
 export const TOO_MANY_STREAMS = 32;
-/** The lock is taken, or its owner dead; or the state is not built; or the disk is too far behind. */
+/**
+ * Retry later: the lock is held (perhaps by a dead thread), the state is not built, or the disk is lagging.
+ */
 export const SEQUENCER_BUSY = 33;
 
-/** The log is kept on disk, and the disk has no room, or has failed. */
+/** The disk of an on-disk log is full (DISK_FULL) or has failed (DISK_FAILED). */
 export const DISK_FULL = 34;
 export const DISK_FAILED = 35;
-/** The disk has the end of the log: it is closed. */
+/** The log is closed, and the journal has written its last entries. */
 export const JOURNAL_ENDED = 36;
 /** The store was deleted or replaced while it was open. */
 export const STORE_REPLACED = 37;
 
-/** `value` of SEQUENCER_NEXT: the entry frees space, so it is accepted on a full disk. */
+/** A `value` for SEQUENCER_NEXT: the entry frees space, so it is accepted even if the disk is full. */
 export const URGENT = 1;
 
-/** `value` of SEQUENCER_SEAL: nothing is served before the state was built for a later epoch. */
+/** A `value` for SEQUENCER_SEAL: reject all requests until the state has been built for a later epoch. */
 export const REPLACED = 1;
 
-/** Looks at a taken lock before the answer is SEQUENCER_BUSY: about ten times the longest step. */
+/**
+ * Attempts to take the lock before replying SEQUENCER_BUSY. They last about ten times the longest request.
+ */
 const LOCK_ATTEMPTS_MAX = 200;
 
-/** The first position for which the storage units have no slot. */
+/** `limit()` returns the first position for which the storage units have no slot. */
 export interface LogCapacity {
   limit(): number;
 }
 
+/** Executes sequencer requests on shared memory. Both the Sequencer actor and OneSided use it. */
 export class SequencerSteps {
   readonly #memory: SequencerMemory;
   readonly #capacity: LogCapacity;
   readonly #incarnation: number;
   readonly #earlier: Float64Array;
   readonly #isKept: boolean;
-  /** The limit only grows while the projection stays. */
+  /** A cached limit for grants. It is safe to reuse, because the limit never decreases within an epoch. */
   #limitSeen = 0;
   #limitEpoch = 0;
 
@@ -57,7 +64,7 @@ export class SequencerSteps {
     this.#isKept = memory.isKept;
   }
 
-  /** Fills `reply`. The calling thread is in flight. Never blocks. */
+  /** Executes `request` and writes the result to `reply`. The caller must be in flight. Never blocks. */
   serve(request: Message, reply: Message): void {
     reply.replyTo(request, request.type + 1, SlotOutcome.OK);
     if (request.type === MessageType.SEQUENCER_SEAL) return this.#seal(request);
@@ -99,10 +106,10 @@ export class SequencerSteps {
     return extraCount > STREAMS_PER_ENTRY_MAX ? TOO_MANY_STREAMS : SlotOutcome.OK;
   }
 
-  /** OK if there is room for another position, in memory and on disk. */
+  /** Returns OK if memory and disk have capacity for another position, and otherwise the reason to reject. */
   #lackOfRoom(tail: number, epoch: number, urgent: boolean): number {
     const refused = this.#refused();
-    // What makes room on the disk has to be written there first.
+    // Accept urgent entries on a full disk, because they must be written before space can be freed.
     if (refused !== 0 && !(urgent && refused === DISK_FULL)) return refused;
     if (this.#isKept && this.#memory.isPaused()) return SEQUENCER_BUSY;
     if (epoch === this.#limitEpoch && tail < this.#limitSeen) return SlotOutcome.OK;
@@ -120,7 +127,7 @@ export class SequencerSteps {
 
   #next({ extra, extraCount }: Message, reply: Message): void {
     const memory = this.#memory;
-    // BEFORE the token leaves: a tail read after the append's return is above it.
+    // The tail advances BEFORE the reply is sent, so a tail read after the append returns is above it.
     const position = memory.grantNext(extra, extraCount, reply.extra, 0);
     if (position < 0) {
       reply.outcome = TOO_MANY_STREAMS;
@@ -130,7 +137,9 @@ export class SequencerSteps {
     reply.position = position;
   }
 
-  /** The tail, and the stream header that an entry of `extra[0]` would get there (protocol.md#sync-first). */
+  /**
+   * Replies with the tail, and the header that stream `extra[0]` would get there (protocol.md#sync-first).
+   */
   #tails(request: Message, reply: Message): void {
     const memory = this.#memory;
     const earlier = this.#earlier;
@@ -145,6 +154,7 @@ export class SequencerSteps {
   }
 }
 
+/** The sequencer's actor, which serves clients on the mailbox link. */
 export class Sequencer implements Actor {
   readonly role = 'sequencer';
   readonly #steps: SequencerSteps;

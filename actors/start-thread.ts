@@ -1,6 +1,9 @@
 /**
- * Starts a thread of the log. By default Node runs in each thread what `--import` and `--require` name, in
- * the command line or in NODE_OPTIONS: an application's server would listen at the same port once more.
+ * Starts the log's worker threads, and locates their entry modules.
+ *
+ * By default, Node runs the modules named by `--import` and `--require` (on the command line or in
+ * NODE_OPTIONS) in every worker. This module removes those options. Otherwise a preloaded application
+ * server, for example, would try to listen on its port a second time.
  */
 
 import { realpathSync } from 'node:fs';
@@ -10,16 +13,16 @@ import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { TangoError } from '../common/tango-error.ts';
 
-/** Options that load code of the application, and the type of code in the command line. */
+/** Matches the options that load application code, and `--input-type`, which is invalid for an entry file. */
 const FOREIGN =
   /^(?:-r|--require|--import|--loader|--experimental[-_]loader|--input[-_]type)(?:=|$)/;
-/** How Yarn's Plug'n'Play finds modules, also those of these threads. */
+/** Matches the loaders of Yarn Plug'n'Play, which the log's threads need in order to resolve modules. */
 const FINDS_MODULES = /\.pnp\.(?:cjs|loader\.mjs)$/;
 
-/** What Node was started with, as far as it concerns these threads. */
+/** The cached Node options for the log's threads. */
 let execArgv: string[] | undefined;
 
-/** As `new Worker`. Throws ERR_UNSUPPORTED, with the reason, where Node starts no threads. */
+/** Like `new Worker()`, with filtered options. Throws ERR_UNSUPPORTED if Node forbids threads. */
 export function startThread(entry: URL, options: WorkerOptions): Worker {
   const { NODE_OPTIONS = '', ...env } = process.env;
   execArgv ??= withoutForeign([...wordsOf(NODE_OPTIONS), ...process.execArgv]);
@@ -29,7 +32,7 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ERR_ACCESS_DENIED') throw unsupported('may start no threads', error);
     if (code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
-    // A thread has the options of its process, and must not be given them. Node names them.
+    // Workers inherit process-wide options and reject them in execArgv. Drop those that the error lists.
     const fitting = execArgv.filter((one) => !message.includes(one));
     if (fitting.length === execArgv.length) throw error;
     execArgv = fitting;
@@ -37,10 +40,10 @@ export function startThread(entry: URL, options: WorkerOptions): Worker {
   }
 }
 
-/** The option that lets a thread start after the working directory was deleted; none while it exists. */
+/** Returns the option that lets a thread start if the working directory was deleted, or [] if it exists. */
 function cwdFallback(): string[] {
   try {
-    // process.cwd() may return a cached path, at which there may be a new directory.
+    // Do not use process.cwd(): it may return a cached path, where a new directory may have been created.
     realpathSync.native('.');
     return [];
   } catch {
@@ -48,13 +51,13 @@ function cwdFallback(): string[] {
   }
 }
 
-/** This process cannot have a log; `what` it lacks. */
+/** Creates the error for a process that cannot run a log. `what` describes the restriction. */
 function unsupported(what: string, cause: unknown): TangoError {
-  const text = `a log needs threads of its own, and this process ${what}`;
+  const text = `a log needs worker threads, but this process ${what}`;
   return new TangoError('ERR_UNSUPPORTED', `${text}: ${(cause as Error).message}`, { cause });
 }
 
-/** The options in NODE_OPTIONS, as Node reads them. */
+/** Splits NODE_OPTIONS into arguments, following Node's quoting rules. */
 function wordsOf(text: string): string[] {
   const words = text.match(/(?:[^ "]|"(?:\\.|[^"\\])*")+/g) ?? [];
   const plain = (_: string, quoted: string): string => quoted.replace(/\\(.)/g, '$1');
@@ -71,26 +74,28 @@ function withoutForeign(words: readonly string[]): string[] {
   });
 }
 
-/** Bundlers leave it undefined where they make CommonJS. */
+/** This module's URL. It is undefined if a bundler has converted the module to CommonJS. */
 const HERE: string | undefined = import.meta.url;
 
 /**
- * The file from which a thread starts, such as `runtime/log-worker`. In source, in dist, and where the build
- * has joined it with others, this module is one folder below the root. ERR_UNSUPPORTED in a user's bundle.
+ * Returns the URL of a thread's entry module, such as `runtime/log-worker`. It relies on this module being
+ * one folder below the root in the sources, in dist and in the package's own bundle. Throws ERR_UNSUPPORTED
+ * in an application's CommonJS bundle.
  */
 export function threadEntry(name: string): URL {
   if (HERE === undefined) throw bundledError();
   return new URL(`../${name}${extname(fileURLToPath(HERE))}`, HERE);
 }
 
-/** As threadEntry, for a CommonJS file: `.cts` in source, `.cjs` in dist. */
+/** Like threadEntry(), for a CommonJS file: `.cts` in the sources and `.cjs` in dist. */
 export function commonJsEntry(name: string): string {
   return threadEntry(name).href.replace(/\.(\w+)$/, '.c$1');
 }
 
 /**
- * A CommonJS package. Node would parse all of it before an import, which takes longer than to run it.
- * Bundlers do not see what is loaded here, so they fail on none of it, and the program is told what to do.
+ * Loads a CommonJS package with require(). An import would first parse the whole package, which takes
+ * longer than running it. Bundlers also cannot see this call, so bundling succeeds and the application gets
+ * bundledError() at run time.
  */
 export function requirePackage(name: string): unknown {
   if (HERE === undefined) throw bundledError();
@@ -108,8 +113,8 @@ export function isMissingModule(error: unknown): boolean {
 
 export function bundledError(cause?: unknown): TangoError {
   const text =
-    'tangolog starts threads from files of its own, which are not here: leave the package out of the ' +
+    'tangolog cannot find the files from which it starts its threads. Exclude the package from the ' +
     'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages, and for a standalone ' +
-    'server outputFileTracingIncludes) and install it beside, see docs/start/install.md';
+    'server outputFileTracingIncludes) and install it next to the bundle; see docs/start/install.md';
   return new TangoError('ERR_UNSUPPORTED', text, { cause });
 }

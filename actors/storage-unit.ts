@@ -1,4 +1,7 @@
-/** Takes a unit's steps for clients that send messages, and reclaims what is trimmed. No state to lose. */
+/**
+ * The actor of a storage unit. It executes requests from clients on the mailbox link, and reclaims trimmed
+ * slots and chunks. All essential state is in shared memory, so nothing is lost if its thread dies.
+ */
 import type { Quiescence } from '../shared-memory/quiescence.ts';
 import type { UnitMemory } from '../shared-memory/unit-memory.ts';
 import type { Actor, ActorContext } from './actor.ts';
@@ -11,7 +14,10 @@ const TIMER_RECLAIM = 1;
 interface StorageUnitOptions {
   readonly memory: UnitMemory;
   readonly quiescence: Quiescence;
-  /** The number of the unit's stay on this thread; 0: only its home reclaims, and that is elsewhere. */
+  /**
+   * Identifies the unit's placement on this thread, or returns 0 if it is elsewhere. Only its host
+   * reclaims.
+   */
   readonly tenure: () => number;
 }
 
@@ -21,12 +27,12 @@ export class StorageUnit implements Actor {
   readonly #quiescence: Quiescence;
   readonly #tenure: () => number;
   readonly #reply = new Message();
-  /** Watermark up to which slots and chunks are to be reclaimed once all earlier flights have ended. */
+  /** The watermark up to which slots and chunks are reclaimed once all earlier flights have ended. */
   #reclaimTo = 0;
   #reclaiming = false;
-  /** Until the next look: flights take microseconds, unless their thread waits for a core. */
+  /** The delay until the next poll. Flights last microseconds, unless their thread is descheduled. */
   #pauseMs = 0;
-  /** The stay and the memory's tenancy when that was noted: it is void once either has changed. */
+  /** The placement and the tenancy when the reclaim began. The reclaim is abandoned if either changes. */
   #stay = 0;
   #tenancy = 0;
 
@@ -36,7 +42,7 @@ export class StorageUnit implements Actor {
     this.#tenure = options.tenure;
   }
 
-  /** A predecessor may have died between a trim and its reclaiming. */
+  /** Reclaims at startup, because the previous actor may have died between a trim and its reclaim. */
   start(context: ActorContext): void {
     this.#reclaim(context);
   }
@@ -45,7 +51,7 @@ export class StorageUnit implements Actor {
     if (message.type === MessageType.UNIT_RECLAIM) return this.#reclaim(context);
     serveUnit(this.#memory, message, this.#reply);
     context.send(this.#reply);
-    // Even if nothing was trimmed: a chunk may have been retired since.
+    // Reclaim even if the request trimmed nothing new, because a chunk may have been retired since.
     if (leavesGarbage(message.type)) this.#reclaim(context);
   }
 
@@ -53,7 +59,9 @@ export class StorageUnit implements Actor {
     this.#finishReclaim(context);
   }
 
-  /** The watermark is raised; reclaim what is below it once earlier flights have ended. */
+  /**
+   * Begins to reclaim everything below the current watermark. It completes once earlier flights have ended.
+   */
   #reclaim(context: ActorContext): void {
     const stay = this.#tenure();
     if (this.#reclaiming || stay === 0) return;
@@ -63,7 +71,7 @@ export class StorageUnit implements Actor {
     this.#reclaiming = true;
     this.#quiescence.begin();
     this.#pauseMs = DRAIN_CHECK_MS;
-    // Never immediately, since this thread is itself in flight.
+    // Always defer to a timer, because this thread's own flight must end first.
     context.after(0, TIMER_RECLAIM);
   }
 
@@ -73,12 +81,13 @@ export class StorageUnit implements Actor {
       return context.after(this.#pauseMs, TIMER_RECLAIM);
     }
     this.#reclaiming = false;
-    // In flight since before these looks: a thread that wipes the memory waits for this flight, and so does
-    // the unit's next home before it reclaims. A flight during the wait was not waited for.
+    // These checks run in a flight. A thread that wipes the memory waits for this flight, and so does the
+    // unit's next host before it reclaims. If the unit moved or was wiped earlier, the wait above may have
+    // missed later flights, so give up.
     if (this.#tenure() !== this.#stay || this.#memory.tenancy() !== this.#tenancy) return;
     this.#memory.slots.reclaimSlots(this.#reclaimTo);
     this.#memory.chunks.reclaim(this.#reclaimTo);
-    // The watermark may have moved while flights were awaited.
+    // The watermark may have advanced during the wait.
     if (this.#reclaimTo < this.#memory.slots.watermark()) this.#reclaim(context);
   }
 }

@@ -1,33 +1,33 @@
 /**
- * A checkpoint of the stream state as payloads of log entries: so that a new sequencer does not have to
- * scan the whole log. One checkpoint is a set of parts with the same base.
+ * Encodes a checkpoint of the sequencer's stream state as payloads of log entries, so that a new sequencer
+ * need not scan the whole log. A checkpoint consists of parts that share the same base position.
  *
  *   part    magic · part · parts · records      4 × 32 bit
  *           base                                1 × 64 bit
- *           records: stream, K positions        (1 + K) × 64 bit each, -1: none
+ *           records: stream, K positions        (1 + K) × 64 bit each, -1 if absent
  *
- * Records are taken one after another while positions are granted: each is exact for some moment at
- * or after the base. What was granted from the base on is found by the scan, unless it has become
- * junk; a position at or above it that a record has as well is the same one.
+ * The records are captured one by one while grants continue, so each is exact for some moment at or after
+ * the base. The scan finds every position granted at or above the base, unless it became junk. If a record
+ * contains such a position too, both refer to the same grant.
  */
 const MAGIC = 0x7061_7274;
 const HEADER_BYTES = 24;
 
 export interface StreamRecord {
   readonly stream: number;
-  /** Latest first; -1: none. */
+  /** The stream's most recent positions, latest first. Absent positions are -1. */
   readonly positions: readonly number[];
 }
 
 export interface CheckpointPart {
-  /** The tail before the first record was taken. */
+  /** The tail before the first record was captured. */
   readonly base: number;
   readonly part: number;
   readonly parts: number;
   readonly records: readonly StreamRecord[];
 }
 
-/** Cuts a checkpoint into payloads of at most `bytesMax` bytes; at least one part. */
+/** Encodes a checkpoint as one or more payloads of at most `bytesMax` bytes each. */
 export function encodeCheckpoint(
   base: number,
   records: readonly StreamRecord[],
@@ -60,7 +60,9 @@ export function isCheckpointPart(payload: Uint8Array): boolean {
   return new DataView(payload.buffer, payload.byteOffset).getUint32(0, true) === MAGIC;
 }
 
-/** Undefined when `payload` is no part of a checkpoint with K = `k` backpointers. */
+/**
+ * Decodes a part. Returns undefined if `payload` is not a checkpoint part with `k` backpointers per stream.
+ */
 export function decodeCheckpoint(payload: Uint8Array, k: number): CheckpointPart | undefined {
   if (!isCheckpointPart(payload)) return undefined;
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);

@@ -1,4 +1,4 @@
-/** A thread's pending timers: a small binary heap by due time, checked by the host's turn. */
+/** The pending timers of a thread's actors, in a binary heap ordered by due time. ActorHost polls it. */
 
 interface Pending {
   readonly dueMs: number;
@@ -9,7 +9,7 @@ interface Pending {
 export class Timers {
   readonly #heap: Pending[] = [];
 
-  /** Due time of the earliest timer; Infinity without one. */
+  /** The due time of the earliest timer, or Infinity if there is no timer. */
   get nextMs(): number {
     return this.#heap.length === 0 ? Number.POSITIVE_INFINITY : this.#heap[0].dueMs;
   }
@@ -25,7 +25,7 @@ export class Timers {
     }
   }
 
-  /** Takes the earliest timer that is due at `nowMs`, or undefined. */
+  /** Removes and returns the earliest timer if it is due at `nowMs`. Otherwise returns undefined. */
   take(nowMs: number): Pending | undefined {
     const heap = this.#heap;
     if (heap.length === 0 || heap[0].dueMs > nowMs) return undefined;

@@ -1,19 +1,20 @@
 /**
- * What a storage unit does with a request (protocol.md#write-once), as a step over shared memory
- * without a state of its own: the unit's actor takes it for a client, or a client takes it itself.
+ * Executes a request to a storage unit (protocol.md#write-once). The functions have no state outside shared
+ * memory, so either the unit's actor or the client itself can call them.
  *
- * Whichever thread takes it was in flight before: either the step sees a seal, or the sealer waits for
- * the step (protocol.md#flight). So epoch and slot are decided in one action with respect to seal.
+ * The caller must be in flight. Then either the request sees a seal, or the sealing thread waits for the
+ * request (protocol.md#flight). Checking the epoch and changing the slot are thus atomic with respect to a
+ * seal.
  */
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import type { UnitMemory } from '../shared-memory/unit-memory.ts';
 import { type Message, MessageType } from './message.ts';
 
-/** Fills `reply`. The request's `position` is an address. Never blocks. */
+/** Executes `request`, whose `position` is a unit address, and writes the result to `reply`. Never blocks. */
 export function serveUnit(memory: UnitMemory, request: Message, reply: Message): void {
   const { slots } = memory;
   if (request.type === MessageType.UNIT_SEAL) return seal(memory, request, reply);
-  // Reply types follow their requests by one.
+  // A reply's type is its request's type + 1.
   reply.replyTo(request, request.type + 1, SlotOutcome.SEALED);
   const sealed = slots.sealedEpoch();
   if (request.epoch <= sealed) {
@@ -33,12 +34,15 @@ export function serveUnit(memory: UnitMemory, request: Message, reply: Message):
   }
 }
 
-/** Whether a request leaves memory that the unit's actor should reclaim. */
+/** Returns true if a request of this type can leave memory for the unit's actor to reclaim. */
 export function leavesGarbage(type: number): boolean {
   return type === MessageType.UNIT_TRIM || type === MessageType.UNIT_TRIM_PREFIX;
 }
 
-/** A lower epoch is refused (protocol.md#epoch). The sealer itself waits for threads in flight. */
+/**
+ * Seals the unit, or replies SEALED if a higher epoch is already sealed (protocol.md#epoch). The requester
+ * is responsible for waiting for threads in flight.
+ */
 function seal({ slots }: UnitMemory, request: Message, reply: Message): void {
   slots.seal(request.epoch);
   const sealed = slots.sealedEpoch();

@@ -1,15 +1,16 @@
 /**
- * How the monitor learns of a death even while the owner's event loop is busy: every thread of the
- * log keeps a local socket to the monitor's thread, which the system closes when the thread ends, after
- * its last instruction. The monitor itself may die: the others connect to its successor.
+ * Lets the monitor detect a thread's death even while the owner's event loop is busy. Every thread of the
+ * log maintains a local socket connection to the monitor's thread. The socket is closed when the thread
+ * exits, after its last instruction. If the monitor itself dies, the other threads connect to its
+ * successor.
  *
  *   thread                                monitor
  *     │── secret, index, incarnation ───────▶│
  *     │               …                      │
  *     └── close, or death ──────────────────▶│  marks that incarnation as exited
  *
- * What was written is read although its thread has died since: from the moment that the introduction has
- * left a thread on, no death of it is missed, whether the monitor has turned to the connection or not.
+ * Data that was written to the socket stays readable after the writer dies. So once a thread has sent its
+ * introduction, its death cannot be missed, even if the monitor has not accepted the connection yet.
  */
 import { connect, createServer, type Socket } from 'node:net';
 import { clearTimeout, setTimeout, type Timer } from '../shared-memory/real-time.ts';
@@ -17,7 +18,7 @@ import type { ThreadIndex, ThreadTable } from '../shared-memory/thread-table.ts'
 import { listen, readLine, type SocketAddress } from './local-socket.ts';
 import type { LogMemory } from './log-memory.ts';
 
-/** The first attempt to connect anew; each further one comes after twice the time, up to the other. */
+/** The delay before reconnecting. It doubles with each attempt, up to RECONNECT_MS_MAX. */
 const RECONNECT_MS = 1;
 const RECONNECT_MS_MAX = 20;
 
@@ -27,6 +28,7 @@ interface Introduction {
   readonly incarnation: number;
 }
 
+/** What a thread needs in order to find the monitor's socket. */
 export interface MonitorPlace {
   readonly address: SocketAddress;
   readonly threads: ThreadTable;
@@ -37,12 +39,14 @@ export function monitorPlace({ threads, sizes }: LogMemory, address: SocketAddre
   return { address, threads, monitor: sizes.actorThreads - 1 };
 }
 
-/** One for each monitor: Windows frees a path only when every thread has closed its connection. */
+/**
+ * Each monitor incarnation has its own path, because Windows frees a path only after all peers disconnect.
+ */
 function pathOf({ address, threads, monitor }: MonitorPlace): string {
   return `${address.path}-${threads.incarnation(monitor)}`;
 }
 
-/** The monitor's side, for as long as its thread lives. ERR_UNSUPPORTED when the system does not allow it. */
+/** Runs the monitor's listener until its thread exits. Rejects with ERR_UNSUPPORTED if it cannot listen. */
 export function watchThreads(place: MonitorPlace): Promise<void> {
   const { address, threads } = place;
   const server = createServer((socket) => {
@@ -70,11 +74,12 @@ function parse(line: string): Introduction | undefined {
   }
 }
 
-/** A watched thread's side: connected for as long as it takes part. */
+/** A thread's connection to the monitor. It reconnects automatically until leave() is called. */
 export class Watched {
   /**
-   * Settles once the death of this thread will be noticed, or it has left. Before that, a monitor that is
-   * only starting does not know of it, nor does the owner while it blocks. Keeps no thread alive.
+   * Resolves once this thread's death is guaranteed to be detected, or after leave(). Before then, a
+   * monitor that is still starting would miss the death, and so would a blocked owner. The promise does not
+   * keep the thread alive.
    */
   readonly introduced: Promise<void>;
   readonly #place: MonitorPlace;
@@ -96,7 +101,7 @@ export class Watched {
     this.#connect();
   }
 
-  /** BEFORE the thread's index is given back, and after its last change to shared memory. */
+  /** Disconnects. Call it after the thread's last write to shared memory, and BEFORE releasing its index. */
   leave(): void {
     this.#left = true;
     clearTimeout(this.#retry);

@@ -1,7 +1,9 @@
-/** Checks what the application passes in: every error names the argument, its value and the valid range. */
+/**
+ * Validation of arguments from the application. Each error names the argument, its value and what is valid.
+ */
 import { TangoError } from './tango-error.ts';
 
-/** A value for an error message: short, and safe for any value. */
+/** Formats any value briefly for an error message. */
 export function show(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, 80));
   if (typeof value === 'bigint') return `${value}n`;
@@ -10,6 +12,7 @@ export function show(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
+/** Creates the ERR_INVALID_ARGUMENT error "`name` must be `expected`". */
 export function invalid(name: string, value: unknown, expected: string): TangoError {
   const text = `${name} must be ${expected}: ${name}=${show(value)}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
@@ -26,16 +29,17 @@ export function checkPosition(value: unknown, name = 'position'): number {
   return checkInteger(name, value, 0, Number.MAX_SAFE_INTEGER);
 }
 
+/** Validates an optional AbortSignal, and throws ERR_ABORTED if it is already aborted. */
 export function checkSignal(signal: unknown): AbortSignal | undefined {
   const checked = asSignal(signal);
   if (checked?.aborted) throw abortedError(checked);
   return checked;
 }
 
-/** As checkSignal, for a call that rejects by itself if the signal was raised. */
+/** Like checkSignal(), but does not throw if the signal is already aborted. The caller handles that case. */
 export function asSignal(signal: unknown): AbortSignal | undefined {
   if (signal === undefined) return undefined;
-  // By what it has: test frameworks run their tests with an AbortSignal of their own.
+  // Check the shape instead of using instanceof: test frameworks provide their own AbortSignal class.
   const { aborted, addEventListener } = (signal ?? {}) as Partial<AbortSignal>;
   const isSignal = typeof aborted === 'boolean' && typeof addEventListener === 'function';
   if (!isSignal) throw invalid('signal', signal, 'an AbortSignal');
@@ -50,7 +54,7 @@ export function checkFunction(name: string, value: unknown): void {
   if (typeof value !== 'function') throw invalid(name, value, 'a function');
 }
 
-/** Refuses option names that do not exist, with the nearest that does. */
+/** Throws ERR_INVALID_ARGUMENT if `options` has an unknown key, and suggests the most similar known key. */
 export function checkKeys(what: string, options: unknown, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');
@@ -64,7 +68,7 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   }
 }
 
-/** The known word closest to `word`, if it is close. */
+/** Returns the known word that is most similar to `word`, or undefined if none is similar enough. */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
   const distanceMax = Math.max(2, Math.floor(word.length / 3));
   const distanceTo = (one: string): number => editDistance(word.toLowerCase(), one.toLowerCase());

@@ -1,23 +1,24 @@
 /**
- * What Bun and Deno cannot do. A log relies on `worker.terminate()`: after `exit`, a thread writes nothing
- * any more, and its memory is given to others.
+ * Checks for features that Bun and Deno lack. A log relies on a guarantee of `worker.terminate()`: after
+ * the `exit` event the thread no longer writes to shared memory, so its memory can be given to other
+ * threads.
  */
 import { TangoError } from './tango-error.ts';
 
 const { bun, deno } = process.versions;
 
-/** Deno reports the exit of a terminated thread at once, while a busy one goes on running. */
+/** False in Deno, which reports the exit of a terminated thread immediately, even if it is still running. */
 export const CAN_END_THREADS = deno === undefined;
 
 /** Throws ERR_UNSUPPORTED in Bun, where terminating an attached thread may crash the process. */
 export function refuseBun(): void {
   if (bun === undefined) return;
-  const text = 'tangolog needs Node, since Bun cannot end a thread safely';
+  const text = 'tangolog needs Node, because Bun cannot terminate a thread safely';
   throw new TangoError('ERR_UNSUPPORTED', `${text}: bun=${bun}`);
 }
 
-/** Throws ERR_UNSUPPORTED in Deno. */
-export function refuseDeno(what: string, why = 'Deno cannot end a busy thread'): void {
+/** Throws ERR_UNSUPPORTED in Deno. `what` names the feature, and `why` gives the reason. */
+export function refuseDeno(what: string, why = 'Deno cannot terminate a busy thread'): void {
   if (deno === undefined) return;
-  throw new TangoError('ERR_UNSUPPORTED', `${what} needs Node, since ${why}: deno=${deno}`);
+  throw new TangoError('ERR_UNSUPPORTED', `${what} needs Node, because ${why}: deno=${deno}`);
 }

@@ -1,4 +1,4 @@
-/** The one error class of the public interface, told apart by its code. */
+/** The error class of the public API, and helpers that preserve errors and their stacks across threads. */
 
 const CODES = [
   'ERR_INVALID_ARGUMENT',
@@ -34,42 +34,118 @@ const CODES = [
   'ERR_CLUSTER',
 ] as const;
 
+/**
+ * The code of a {@link TangoError}. Codes are stable across releases, while messages may change.
+ *
+ * Arguments and environment:
+ * - `ERR_INVALID_ARGUMENT`: An argument or option is invalid, or a value cannot be stored.
+ * - `ERR_UNSUPPORTED`: The call is not possible in this context or runtime, or the data has a newer format.
+ * - `ERR_CLOSED`: The log or pool is closed.
+ * - `ERR_ABORTED`: The call's signal was aborted. `cause` is the signal's reason.
+ * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log.
+ * - `ERR_ACTOR_EXITED`: The threads that served the operation, or the thread of a pool's task, exited.
+ *
+ * Limits:
+ * - `ERR_LOG_FULL`: The change would exceed the log's size limit, or there are no spare units to add.
+ * - `ERR_ENTRY_TOO_LARGE`: A payload or a change exceeds its maximum size.
+ * - `ERR_TOO_MANY_STREAMS`: An entry, a transaction or the log has too many streams or objects.
+ * - `ERR_TOO_MANY_THREADS`: No more threads can attach to the log.
+ * - `ERR_QUEUE_FULL`: A pool already has `maxQueue` waiting tasks.
+ * - `ERR_OUT_OF_MEMORY`: The memory for the log could not be allocated.
+ *
+ * Storage:
+ * - `ERR_DISK_FULL`: The disk is full, or etcd has reached its quota.
+ * - `ERR_DISK_FAILED`: A disk operation failed, or the open store was deleted or replaced.
+ * - `ERR_LOCKED`: The directory is already in use.
+ * - `ERR_CORRUPT`: Stored data is damaged or lost, or an object's `apply()` or `restore()` failed.
+ * - `ERR_CLUSTER`: The etcd cluster is unreachable or rejected a request, or the log there was replaced.
+ *
+ * The log:
+ * - `ERR_UNWRITTEN`: The position or the ledger entry has not been written.
+ * - `ERR_TRIMMED`: The required entries were trimmed, or the ledger was deleted.
+ * - `ERR_SEALED`: The ledger is sealed or has another writer, or no projection followed a sealed epoch.
+ * - `ERR_WRITTEN`: Reserved; this version does not use it.
+ *
+ * Objects and transactions:
+ * - `ERR_CONFLICT`: A transaction still conflicted after all its retries.
+ * - `ERR_ASYNC_TRANSACTION`: A transaction function is async or returned a promise.
+ * - `ERR_TYPE_MISMATCH`: The name belongs to an object of another type, or a map's codec does not match.
+ * - `ERR_DROPPED`: The object was dropped.
+ * - `ERR_SESSION_EXPIRED`: The thread's session ended, so it has lost its locks and ephemeral nodes.
+ *
+ * Namespaces:
+ * - `ERR_NO_NODE`: The node, or the parent of a new node, does not exist.
+ * - `ERR_NODE_EXISTS`: The node already exists.
+ * - `ERR_NOT_EMPTY`: The node cannot be deleted because it has children.
+ * - `ERR_BAD_VERSION`: The node's version differs from the expected version.
+ * - `ERR_NO_CHILDREN_FOR_EPHEMERALS`: An ephemeral node cannot have children.
+ */
 export type TangoErrorCode = (typeof CODES)[number];
 
 const FIELDS = ['position', 'epoch', 'object', 'key', 'index'] as const;
 
-/** Which position, epoch, object, key or part of a change an error is about. */
+/** Optional context that says what a {@link TangoError} refers to. A field is absent if it does not apply. */
 export interface TangoErrorDetails {
+  /** The log position that the error refers to. */
   readonly position?: number;
+  /** The epoch (the version of the log's projection) that the error refers to. */
   readonly epoch?: number;
+  /** The name of the object that the error refers to. */
   readonly object?: string;
+  /** The key, or the path of the namespace node, that the error refers to. */
   readonly key?: unknown;
-  /** Of the operation that failed, among those of one change; from 0. */
+  /** The zero-based index of the operation that failed, in a change of several operations such as `multi`. */
   readonly index?: number;
+  /** The underlying error, or the reason of an aborted signal. */
   readonly cause?: unknown;
 }
 
-/** A TangoError as plain data: what survives postMessage. */
+/**
+ * A {@link TangoError} as a plain object, which `postMessage` transfers without loss. {@link
+ * TangoError.toJSON} creates it, and {@link TangoError.from} converts it back.
+ */
 export interface PlainTangoError extends TangoErrorDetails {
+  /** Identifies the kind of error. */
   readonly code: TangoErrorCode;
+  /** A human-readable description of the error. */
   readonly message: string;
+  /** The stack trace of the original error. */
   readonly stack?: string;
 }
 
+/**
+ * The class of all errors that tangolog throws or rejects with. Use `code` to distinguish them. An error
+ * that your own code throws, for example in a transaction function, is passed on unchanged.
+ */
 export class TangoError extends Error {
+  /** Always `'TangoError'`. */
   override readonly name = 'TangoError';
+  /** Identifies the kind of error. Codes are stable across releases, while messages may change. */
   readonly code: TangoErrorCode;
-  // Declared, not defined: absent where nothing was given.
+  // The optional fields use `declare`, so that a field without a value is absent instead of undefined.
+
+  /** The log position that the error refers to, if any. */
   declare readonly position?: number;
+  /** The epoch (the version of the log's projection) that the error refers to, if any. */
   declare readonly epoch?: number;
+  /** The name of the object that the error refers to, if any. */
   declare readonly object?: string;
+  /** The key, or the path of the namespace node, that the error refers to, if any. */
   declare readonly key?: unknown;
+  /** The zero-based index of the operation that failed, in a change of several operations such as `multi`. */
   declare readonly index?: number;
 
   static {
     keepName(TangoError, 'TangoError');
   }
 
+  /**
+   * Creates an error. A custom object can return one from `apply()` to reject an operation.
+   *
+   * @param code The kind of error.
+   * @param message A human-readable description.
+   * @param details Optional context, which is copied to the fields of the error.
+   */
   constructor(code: TangoErrorCode, message: string, details: TangoErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
@@ -77,13 +153,28 @@ export class TangoError extends Error {
     this.stack = (stackOf(this) ?? `: ${message}`).replace(/^[^\n:]*/, () => headOf(code, details));
   }
 
-  /** The fields that structured clone and comlink lose; give them to `TangoError.from`. */
+  /**
+   * Returns the error as a plain object, including the code and the details that structured cloning drops.
+   * Pass the result to {@link TangoError.from} to restore the error.
+   */
   toJSON(): PlainTangoError {
     const { code, message } = this;
     return { code, message, ...given<PlainTangoError>(this, ['stack', ...FIELDS, 'cause']) };
   }
 
-  /** Rebuilds an error that crossed a thread. Anything else becomes ERR_ACTOR_EXITED, as its cause. */
+  /**
+   * Restores a TangoError that was sent from another thread, with its class, code and details.
+   *
+   * @param value A TangoError, the result of its `toJSON()`, or a structured clone of it.
+   * @returns The restored error. Any other value is wrapped in an error with the code `ERR_ACTOR_EXITED`,
+   *   and becomes its `cause`.
+   * @example
+   * ```js
+   * const sent = structuredClone(new TangoError('ERR_TRIMMED', 'the entry was trimmed', { position: 7 }));
+   * const error = TangoError.from(sent);
+   * console.log(error.code, error.position); // ERR_TRIMMED 7
+   * ```
+   */
   static from(value: unknown): TangoError {
     if (value instanceof TangoError) return value;
     if (isPlain(value)) {
@@ -98,7 +189,10 @@ export class TangoError extends Error {
   }
 }
 
-/** Adds the stack of `edge`'s caller to `error`, which is often made in another turn or thread. */
+/**
+ * Appends the call stack of `edge`'s caller to the stack of `error`. Errors are often created in another
+ * event-loop tick or thread, so their own stack does not show the application's call.
+ */
 export function withCaller(error: unknown, edge: (...args: never) => void = withCaller): unknown {
   if (!(error instanceof Error)) return error;
   const here: { stack?: unknown } = {};
@@ -110,7 +204,7 @@ export function withCaller(error: unknown, edge: (...args: never) => void = with
   return error;
 }
 
-/** undefined: an application's Error.prepareStackTrace makes something else of it, or fails. */
+/** Returns `error.stack`, or undefined if a custom Error.prepareStackTrace throws or returns no string. */
 export function stackOf(error: { readonly stack?: unknown }): string | undefined {
   try {
     const { stack } = error;
@@ -120,12 +214,18 @@ export function stackOf(error: { readonly stack?: unknown }): string | undefined
   }
 }
 
-/** For a class that the build may have to rename: two have this name, or it uses its own name. */
+/**
+ * Fixes the `name` of a class that the bundler may rename, either because two classes share the name or
+ * because the class refers to itself.
+ */
 export function keepName(named: object, name: string): void {
   Object.defineProperty(named, 'name', { value: name });
 }
 
-/** A structured clone of an error keeps only message, stack and cause: so the stack begins with the rest. */
+/**
+ * Encodes the code and the details for the first line of the stack. A structured clone of an error
+ * preserves only its message, stack and cause, so fromClone() recovers the other fields from that line.
+ */
 function headOf(code: TangoErrorCode, details: TangoErrorDetails): string {
   const { position, epoch, object, index } = details;
   const key = isShort(details.key) ? details.key : undefined;
@@ -133,7 +233,7 @@ function headOf(code: TangoErrorCode, details: TangoErrorDetails): string {
   return known === '{}' ? `TangoError [${code}]` : `TangoError [${code}] ${encodeURI(known)}`;
 }
 
-/** What survives JSON and fits in a line of a stack. */
+/** Returns true if the key can be represented in JSON and is short enough for a line of a stack. */
 function isShort(key: unknown): boolean {
   if (typeof key === 'string') return key.length <= KEY_LENGTH_MAX;
   return typeof key === 'boolean' || Number.isFinite(key);
@@ -142,7 +242,7 @@ function isShort(key: unknown): boolean {
 const KEY_LENGTH_MAX = 256;
 const HEAD = /^TangoError \[(ERR_\w+)\](?: (\S+))?:/;
 
-/** A TangoError that went through structured clone; undefined for anything else. */
+/** Restores a TangoError from its structured clone. Returns undefined for any other value. */
 function fromClone(value: unknown): TangoError | undefined {
   if (!(value instanceof Error)) return undefined;
   const stack = stackOf(value) ?? '';
@@ -155,6 +255,7 @@ function fromClone(value: unknown): TangoError | undefined {
   return error;
 }
 
+/** Returns the properties `names` of `from` that are not undefined. */
 function given<T extends object>(from: T, names: readonly (keyof T)[]): Partial<T> {
   const known = names.filter((name) => from[name] !== undefined);
   return Object.fromEntries(known.map((name) => [name, from[name]])) as Partial<T>;

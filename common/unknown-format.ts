@@ -1,14 +1,22 @@
-/** Stored data that this version cannot interpret is an error, never a guess (docs/reference/format.md). */
+/**
+ * Checks for stored data that this version cannot interpret. Such data always causes an error; it is never
+ * skipped or guessed at (docs/reference/format.md).
+ */
 import { TangoError, type TangoErrorDetails } from './tango-error.ts';
 
-/** An ERR_UNSUPPORTED that keeps its code when apply() or restore() of an object throws it. */
+/** An ERR_UNSUPPORTED error that retains its code when an object's apply() or restore() throws it. */
 export class UnknownFormatError extends TangoError {
   constructor(message: string, details?: TangoErrorDetails) {
     super('ERR_UNSUPPORTED', message, details);
   }
 }
 
-/** `what`: such as "operation". `which`: its type and code, in the form `name=value`. */
+/**
+ * Creates the error for unknown stored data.
+ *
+ * @param what The kind of data, such as "operation".
+ * @param which Identifies the data by its type and code, in the form `name=value`.
+ */
 export function unknownFormat(
   what: string,
   which: string,

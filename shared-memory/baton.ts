@@ -1,6 +1,6 @@
 /**
- * A word that says whose turn it is, for two threads that alternate: asleep in between with pass() and
- * take(), or awake with hand() and isTurnOf().
+ * A shared word that lets two threads alternate; benchmarks use it to measure the latency between threads.
+ * The threads either block with pass() and take(), or spin with hand() and isTurnOf().
  */
 import { assert } from './assert.ts';
 
@@ -16,22 +16,22 @@ export class Baton {
   }
 
   pass(turn: number): void {
-    // Publishes what this thread did in its turn; pairs with the load in take().
+    // Publishes this thread's earlier writes. Pairs with the load in take().
     Atomics.store(this.#words, this.#index, turn);
     Atomics.notify(this.#words, this.#index);
   }
 
-  /** Blocks until it is the turn of `turn`; throws after `latestMs`. */
+  /** Blocks until the word equals `turn`. Throws if a wait lasts longer than `latestMs`. */
   take(turn: number, latestMs: number): void {
     for (;;) {
       const now = Atomics.load(this.#words, this.#index);
       if (now === turn) return;
       const woken = Atomics.wait(this.#words, this.#index, now, latestMs);
-      assert(woken !== 'timed-out', `it is the turn of ${turn} within ${latestMs} ms`);
+      assert(woken !== 'timed-out', `the baton must be passed in time: turn=${turn}, timeoutMs=${latestMs}`);
     }
   }
 
-  /** Wakes no thread. Pairs with the load in isTurnOf(). */
+  /** Sets the word without waking the other thread. Pairs with the load in isTurnOf(). */
   hand(turn: number): void {
     Atomics.store(this.#words, this.#index, turn);
   }

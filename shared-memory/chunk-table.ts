@@ -1,6 +1,7 @@
 /**
- * The chunks of entry bytes of one storage unit. A thread leases a chunk and bumps its own offset in it
- * (staging.ts), so staging needs no atomic read-modify-write.
+ * The allocator for the entry bytes of one storage unit, which are divided into chunks. A thread leases a
+ * whole chunk and advances a private offset in it (staging.ts), so staging an entry needs no atomic
+ * read-modify-write. The thread that holds the lease is the chunk's tenant.
  *
  *   chunk record, one cache line
  *    0 +---------------------------------------------------------------+
@@ -16,10 +17,12 @@
  *    │ reclaim                        ▼  │ lease        │
  *    └────────── RECLAIMING ◀───── PARTIAL ─────────────┘
  *
- * Only the unit's actor reclaims, once the watermark is at or above `used limit`. A thread may die anywhere:
- * its chunk stays leased until the supervisor retires it, and the next tenant starts above the used bytes.
+ * Only the unit's actor reclaims a chunk, and only when the watermark has reached its `used limit`. If a
+ * tenant dies, its chunk stays leased until a supervisor (a thread that has observed the exit) retires it.
+ * The next tenant starts above the used bytes.
  *
- * When no allocated chunk has space, the thread that needs one grows the buffer. The buffer never shrinks.
+ * If no allocated chunk has enough space, the thread that needs one grows the buffer. The buffer never
+ * shrinks.
  */
 import { assert } from './assert.ts';
 import {
@@ -40,22 +43,22 @@ import {
 
 export const CHUNK_STATE_OFFSET = 0;
 export const CHUNK_RECORD_BYTES = CACHE_LINE_BYTES;
-/** Zero-filled memory is free. Any word above FREE is the incarnation of the thread that leases the chunk. */
+/** The states of a chunk that is not leased. A positive state is the incarnation of the chunk's tenant. */
 export const ChunkState = { FREE: 0, PARTIAL: -1, RECLAIMING: -2 } as const;
 export const NO_CHUNK = -1;
 
 const RECLAIMS = RECLAIMS_OFFSET / WORD_BYTES;
 const ALLOCATED = ALLOCATED_CHUNKS_OFFSET / WORD_BYTES;
-/** Each growth makes every thread create new views, so the buffer grows by a factor. */
+/** The buffer grows geometrically, because each growth forces every thread to create new views. */
 const GROWTH_FACTOR = 1.5;
-/** Of the first record. */
+/** Array indexes of the fields in the first chunk record. */
 const STATE = (UNIT_HEADER_BYTES + CHUNK_STATE_OFFSET) / WORD_BYTES;
 const USED = (UNIT_HEADER_BYTES + 4) / WORD_BYTES;
 const USED_LIMIT = (UNIT_HEADER_BYTES + 8) / LONG_BYTES;
 const RECORD_WORDS = CHUNK_RECORD_BYTES / WORD_BYTES;
 const RECORD_LONGS = CHUNK_RECORD_BYTES / LONG_BYTES;
 
-/** Any thread builds one on the unit's buffer. */
+/** A view of a unit's chunk table. Each thread creates its own instance on the unit's buffer. */
 export class ChunkTable {
   /** The number of chunks that the unit can grow to. */
   readonly count: number;
@@ -66,7 +69,7 @@ export class ChunkTable {
   readonly #areaOffset: number;
   readonly #onLease: () => void;
 
-  /** `onLease` is called before a leased chunk is used: it may lie beyond the caller's views. */
+  /** `onLease` runs before a leased chunk is used, so that the caller can extend its views to cover it. */
   constructor(buffer: SharedArrayBuffer, areaOffset: number, onLease = (): void => {}) {
     const words = new Int32Array(buffer, 0, areaOffset / WORD_BYTES);
     this.count = words[CHUNK_COUNT_OFFSET / WORD_BYTES];
@@ -78,17 +81,17 @@ export class ChunkTable {
     this.#onLease = onLease;
   }
 
-  /** The number of chunks that the buffer has now. Never decreases. */
+  /** Returns the number of chunks that the buffer currently has. The number never decreases. */
   allocated(): number {
     return Atomics.load(this.#words, ALLOCATED);
   }
 
-  /** Byte offset of the chunk in the unit's buffer. */
+  /** Returns the byte offset of the chunk in the unit's buffer. */
   chunkOffset(chunk: number): number {
     return this.#areaOffset + chunk * this.chunkBytes;
   }
 
-  /** The chunk that holds a byte offset of the unit's buffer. */
+  /** Returns the chunk that contains a byte offset of the unit's buffer. */
   chunkOf(offset: number): number {
     return Math.floor((offset - this.#areaOffset) / this.chunkBytes);
   }
@@ -105,7 +108,10 @@ export class ChunkTable {
     return loadLong(this.#longs, USED_LIMIT + chunk * RECORD_LONGS);
   }
 
-  /** By the tenant, or the supervisor of a dead one; above every address published or under way. */
+  /**
+   * Called by the tenant, or by the supervisor of a dead tenant. `limit` must be above every address at
+   * which an entry of this chunk is published or about to be published.
+   */
   setUsedLimit(chunk: number, limit: number): void {
     storeLong(this.#longs, USED_LIMIT + chunk * RECORD_LONGS, limit);
   }
@@ -128,33 +134,38 @@ export class ChunkTable {
     }
   }
 
-  /** Gives a leased chunk back; what is left of it may be leased again. */
+  /** Ends the lease of a chunk. Its remaining space can be leased again. */
   retire(chunk: number): void {
     Atomics.store(this.#words, STATE + chunk * RECORD_WORDS, ChunkState.PARTIAL);
   }
 
-  /** Gives back a leased chunk in which nothing has been published since it was leased. */
+  /** Ends the lease of a chunk in which no entry was published, and makes the whole chunk free. */
   free(chunk: number): void {
     this.#clear(chunk);
     Atomics.add(this.#words, RECLAIMS, 1);
   }
 
   /**
-   * Retires every chunk of a thread whose exit has been awaited. `limit`: no address at or above it
-   * was ever granted, so no entry of the dead can still appear there.
+   * Retires every chunk that a thread had leased. Call it only after the thread has exited.
+   *
+   * @param limit No address at or above it was ever granted, so no entry of the dead thread can appear
+   *   there.
    */
   retireAllOf(tenant: number, limit: number): void {
-    assert(tenant > 0, 'a tenant is an incarnation');
+    assert(tenant > 0, 'a tenant must be a positive incarnation');
     for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) {
       if (!this.isLeasedBy(chunk, tenant)) continue;
       if (this.usedLimit(chunk) > limit) this.setUsedLimit(chunk, limit);
-      // No entry of it was ever published, so no trim would come for it.
+      // No entry in this chunk was ever published, so no trim would free it.
       if (this.usedLimit(chunk) === 0) this.free(chunk);
       else this.retire(chunk);
     }
   }
 
-  /** Frees retired chunks whose entries are all below `watermark`; returns how many. Unit's actor only. */
+  /**
+   * Frees the retired chunks whose entries are all below `watermark`, and returns their number. Only the
+   * unit's actor may call it.
+   */
   reclaim(watermark: number): number {
     let freed = 0;
     for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) {
@@ -166,13 +177,13 @@ export class ChunkTable {
     return freed;
   }
 
-  /** Frees every chunk: the unit's claimant, under the conditions of Slots.wipe. */
+  /** Frees every chunk. Only the unit's claimant may call it, under the conditions of Slots.wipe(). */
   wipe(): void {
     for (let chunk = 0, end = this.allocated(); chunk < end; chunk++) this.#clear(chunk);
     Atomics.add(this.#words, RECLAIMS, 1);
   }
 
-  /** Grows with every reclaim that freed something: lower chunks may be free again. */
+  /** Returns a counter that increases whenever chunks are freed, so lower chunks may be available again. */
   reclaims(): number {
     return Atomics.load(this.#words, RECLAIMS);
   }
@@ -185,7 +196,7 @@ export class ChunkTable {
     return Atomics.load(this.#words, STATE + chunk * RECORD_WORDS) === ChunkState.FREE;
   }
 
-  /** The number of free chunks, including those that are not allocated yet. May be out of date. */
+  /** Returns the number of free chunks, including those not yet allocated. The result may be stale. */
   freeCount(): number {
     let free = this.count;
     for (let chunk = 0, end = this.allocated(); chunk < end; chunk++)
@@ -193,7 +204,7 @@ export class ChunkTable {
     return free;
   }
 
-  /** Returns whether there are more than `allocated` chunks afterwards. */
+  /** Tries to grow the buffer. Returns whether it has more than `allocated` chunks afterwards. */
   #tryGrow(allocated: number): boolean {
     if (allocated >= this.count) return false;
     const wanted = Math.min(this.count, Math.ceil(allocated * GROWTH_FACTOR));
@@ -201,10 +212,10 @@ export class ChunkTable {
     try {
       this.#buffer.grow(bytes);
     } catch {
-      // Either another thread has grown it further, or the system has no memory.
+      // Either another thread has grown the buffer further, or the system is out of memory.
       if (this.#buffer.byteLength < bytes) return false;
     }
-    // AFTER the growth: a thread that sees the number can create views of that length.
+    // Stored AFTER the growth, so a thread that sees the number can create views of that length.
     raiseWord(this.#words, ALLOCATED, wanted);
     return true;
   }
@@ -215,7 +226,7 @@ export class ChunkTable {
     if (state !== ChunkState.PARTIAL || !this.#hasRoom(chunk, bytes)) return false;
     if (!this.#take(chunk, ChunkState.PARTIAL, tenant)) return false;
     if (this.#hasRoom(chunk, bytes)) return true;
-    // Another tenant came and went between the two loads and left less room.
+    // Another tenant leased and retired the chunk between the two checks, and left too little space.
     this.retire(chunk);
     return false;
   }
@@ -226,12 +237,12 @@ export class ChunkTable {
 
   #takeToReclaim(chunk: number, watermark: number): boolean {
     const state = Atomics.load(this.#words, STATE + chunk * RECORD_WORDS);
-    // An actor that died here has left the chunk RECLAIMING.
+    // A chunk is already RECLAIMING if the previous actor died while reclaiming it.
     if (state !== ChunkState.RECLAIMING) {
       if (state !== ChunkState.PARTIAL || this.usedLimit(chunk) > watermark) return false;
       if (!this.#take(chunk, ChunkState.PARTIAL, ChunkState.RECLAIMING)) return false;
     }
-    // A tenant may have come and gone between the loads above and raised the limit.
+    // Check again: a tenant may have leased the chunk, raised the limit and retired it in the meantime.
     if (this.usedLimit(chunk) <= watermark) return true;
     this.retire(chunk);
     return false;
@@ -244,7 +255,7 @@ export class ChunkTable {
   #clear(chunk: number): void {
     this.setUsed(chunk, 0);
     this.setUsedLimit(chunk, 0);
-    // LAST: a thread that leases the chunk finds the words above.
+    // Stored LAST, so the next tenant sees the two cleared fields.
     Atomics.store(this.#words, STATE + chunk * RECORD_WORDS, ChunkState.FREE);
   }
 }

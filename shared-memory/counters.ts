@@ -1,6 +1,7 @@
 /**
- * A record of counters for each thread. Only that thread writes it, with plain stores of doubles, which cost
- * far less than atomic ones. Counters are for display: nothing else may depend on what a reader sees.
+ * Statistics counters in shared memory, with one record per thread. Only the owning thread writes a record.
+ * It uses plain stores of doubles, which are much cheaper than atomic stores. The counters are therefore
+ * only for display, and no logic may depend on the values that a reader sees.
  */
 import { alignUp, CACHE_LINE_BYTES, LONG_BYTES } from './words.ts';
 
@@ -10,7 +11,7 @@ export function allocateCounters(names: readonly string[], threads: number): Sha
   return new SharedArrayBuffer(threads * recordBytes(names));
 }
 
-/** The records of all threads; any thread builds one on the same memory, with the same names. */
+/** The counter records of all threads. Each thread creates an instance with the same buffer and names. */
 export class CounterTable<const Names extends readonly string[]> {
   readonly #names: Names;
   readonly #buffer: SharedArrayBuffer;
@@ -20,7 +21,7 @@ export class CounterTable<const Names extends readonly string[]> {
     this.#buffer = buffer;
   }
 
-  /** A successor of the thread continues from the published values, so that sums never decrease. */
+  /** Returns a thread's counters. They start at the published values, so sums survive a thread's restart. */
   countersOf(thread: number): Counters<Names[number]> {
     const record = this.recordOf(thread);
     const values = record.slice();
@@ -33,7 +34,7 @@ export class CounterTable<const Names extends readonly string[]> {
     };
   }
 
-  /** The sums of what `threads` published last. May be late, and mix two publications of a thread. */
+  /** Sums the values that `threads` last published. The result may be stale, or mix two publications. */
   read(...threads: number[]): CounterValues<Names[number]> {
     const records = threads.map((thread) => this.recordOf(thread));
     const sumAt = (index: number) => records.reduce((sum, one) => sum + one[index], 0);
@@ -41,27 +42,27 @@ export class CounterTable<const Names extends readonly string[]> {
     return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }
 
-  /** As read(), of all threads. */
+  /** Like read(), for all threads. */
   sum(): CounterValues<Names[number]> {
     return this.read(...Array(this.#buffer.byteLength / recordBytes(this.#names)).keys());
   }
 
-  /** The thread's counters in shared memory, in the order of the names. */
+  /** Returns the thread's record in shared memory, with the counters in the order of their names. */
   recordOf(thread: number): Float64Array {
     return new Float64Array(this.#buffer, thread * recordBytes(this.#names), this.#names.length);
   }
 }
 
-/** One thread's counters; only that thread touches them. */
+/** The counters of one thread. Only that thread may use them. */
 export interface Counters<Name extends string> {
-  /** The handle that add() takes. */
+  /** Returns the index to pass to add(). */
   index(name: Name): number;
   add(index: number, amount: number): void;
-  /** Shows the counters to other threads. Never blocks. */
+  /** Makes the current values visible to other threads. Never blocks. */
   publish(): void;
 }
 
-/** Two lines apart: the hardware fetches lines in pairs. */
+/** Records are aligned to two cache lines, because processors fetch lines in pairs. */
 function recordBytes(names: readonly string[]): number {
   return alignUp(names.length * LONG_BYTES, 2 * CACHE_LINE_BYTES);
 }

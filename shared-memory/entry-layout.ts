@@ -1,6 +1,6 @@
 /**
- * One log entry in a chunk of entry bytes. Entries start on 8 bytes; all fields are 32-bit words,
- * little-endian on every machine Node runs on.
+ * The layout of a log entry in a chunk. Entries are aligned to 8 bytes. All fields are 32-bit words, which
+ * are little-endian on every platform that Node supports. K is the number of backpointers per stream.
  *
  *    0 +---------------------------------------------------------------+
  *      | position: low word · high 21 bits                             |
@@ -27,12 +27,12 @@ export const WRITER_SEQUENCE_HIGH_WORD = 4;
 export const PAYLOAD_BYTES_WORD = 5;
 export const STREAM_COUNT_WORD = 6;
 export const TOKEN_EPOCH_WORD = 7;
-/** To whom an entry belongs: bits of the stream count's word. */
+/** The layer that an entry belongs to. It is stored in the high bits of the stream count's word. */
 export const EntryKind = {
   APPLICATION: 0,
-  /** Records of replicated objects. */
+  /** Contains records of replicated objects. */
   OBJECTS: 1,
-  /** The log's own: no application sees it. */
+  /** Internal to the log, and hidden from applications. */
   SYSTEM: 2,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
@@ -42,19 +42,21 @@ export const ENTRY_HEADER_WORDS = 8;
 export const ENTRY_HEADER_BYTES = ENTRY_HEADER_WORDS * WORD_BYTES;
 export const ENTRY_ALIGNMENT = 8;
 
-/** Words of one stream header with `k` backpointers (stream-header.ts). */
+/** Returns the size in words of a stream header with `k` backpointers (stream-header.ts). */
 export function streamHeaderWords(k: number): number {
   return 1 + k / 2;
 }
 
-/** Byte offset of the payload in an entry with `headersWords` words of stream headers. */
+/** Returns the byte offset of the payload in an entry with `headersWords` words of stream headers. */
 export function payloadOffset(headersWords: number): number {
   return (ENTRY_HEADER_BYTES + headersWords * WORD_BYTES + ENTRY_ALIGNMENT - 1) & -ENTRY_ALIGNMENT;
 }
 
-/** Bytes that an entry takes in a chunk, padding included; its stream headers have `k` backpointers. */
+/**
+ * Returns the bytes that an entry occupies in a chunk, including padding, with `k` backpointers per stream.
+ */
 export function entryFootprint(payloadBytes: number, streams: number, k: number): number {
   return alignUp(payloadOffset(streams * streamHeaderWords(k)) + payloadBytes, ENTRY_ALIGNMENT);
 }
 
-assert(ENTRY_HEADER_BYTES % ENTRY_ALIGNMENT === 0, 'a stream-less payload starts aligned');
+assert(ENTRY_HEADER_BYTES % ENTRY_ALIGNMENT === 0, 'the payload of an entry without streams must be aligned');

@@ -1,11 +1,14 @@
 /**
- * One-sided reading of entries, straight from a storage unit's memory (seqlock reading).
+ * Reads entries directly from a storage unit's memory, without involving the unit's actor. The protocol is
+ * optimistic, like a seqlock:
  *
  *   locate ──▶ use words and bytes in place, or copy them ──▶ confirm
  *
- * The bytes may be reclaimed and written anew while they are read. The watermark is raised BEFORE that can
- * begin, so a confirm() that still sees it at or below the address proves the read. Until then everything may
- * be garbage: each field is loaded once, checked, then used. One instance a thread and unit.
+ * The bytes may be reclaimed and overwritten during the read. The watermark is raised BEFORE that can
+ * begin, so the read was valid if confirm() still finds the watermark at or below the address. Until then
+ * any field may be garbage, so each field is loaded once and validated before it is used.
+ *
+ * Each thread has its own instance for each unit.
  */
 import { assert } from './assert.ts';
 import {
@@ -28,10 +31,10 @@ import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome, TENANCY } from './slots-
 import { STREAM_MASK } from './stream-header.ts';
 import { joinWords, TWO_TO_32, WORD_BYTES } from './words.ts';
 
-/** Looks at one slot before giving up: it can be rewritten once meanwhile, not again and again. */
+/** The retries that locate() allows. A slot can be rewritten once during a read, but not repeatedly. */
 const ATTEMPTS_MAX = 3;
 
-/** What the reader needs of a unit's slots. Entries that were read from a file provide the same. */
+/** The part of Slots that the reader needs. The reader of the store's file implements it too. */
 export type EntrySlots = Pick<Slots, 'load' | 'look' | 'watermark' | 'addressLimit'>;
 
 export class EntryReader {
@@ -39,7 +42,7 @@ export class EntryReader {
   words: Int32Array;
   bytes: Uint8Array;
   readonly #extendViews: () => boolean;
-  /** Of one stream header. */
+  /** The size of one stream header in words. */
   readonly #headerWords: number;
   #base = 0;
   /** Byte offset of the payload in the unit's buffer. */
@@ -65,28 +68,34 @@ export class EntryReader {
   }
 
   /**
-   * What is at `address`; WRITTEN: the entry of `position` is located. UNWRITTEN as well if the memory is in
-   * another tenancy than `tenancy`, or wiped meanwhile: the caller must look up where the entry is now.
-   * Throws InvariantError when another entry is there.
+   * Returns the state of `address`. If it is WRITTEN, this reader's fields describe the entry at
+   * `position`.
+   *
+   * Also returns UNWRITTEN if the memory's tenancy differs from `tenancy`, or the memory is wiped during
+   * the call. The caller must then look up the entry's current location. Throws InvariantError if the slot
+   * holds a different entry.
    */
   locate(address: number, position: number, tenancy?: number): SlotOutcome {
-    // FIRST: a wipe begins by raising it, and confirm() looks at it again.
+    // Loaded FIRST: a wipe starts by incrementing the tenancy, and confirm() compares it again.
     this.#tenancy = Atomics.load(this.words, TENANCY);
     if (tenancy !== undefined && tenancy !== this.#tenancy) return SlotOutcome.UNWRITTEN;
-    // BEFORE the slot, once: the limit never falls. Beyond it the slot may serve the lap below, whose
-    // bytes may already be staged anew for this very position.
+    // Checked BEFORE the slot, and only once because the limit never decreases. Beyond the limit the slot
+    // may still belong to the previous lap, whose bytes may already be reused to stage this very position.
     if (address >= this.#slots.addressLimit()) return SlotOutcome.UNWRITTEN;
     for (let attempt = 0; ; attempt++) {
       if (this.find(address, position)) return SlotOutcome.WRITTEN;
       const outcome = this.#slots.look(address);
       if (outcome !== SlotOutcome.WRITTEN) return outcome;
       if (!this.#sameTenancy()) return SlotOutcome.UNWRITTEN;
-      // Written since, or the reference was of the lap before.
-      assert(attempt < ATTEMPTS_MAX, `the entry at position=${position} is intact`);
+      // The slot was written after find() loaded it, or find() saw a reference from the previous lap.
+      assert(attempt < ATTEMPTS_MAX, `the entry must be intact: position=${position}`);
     }
   }
 
-  /** Locates the entry of `position` at `address` if the memory is known to stay: see TailReplicas. */
+  /**
+   * Locates the entry like locate(), but without checking the tenancy or the limits. Returns whether it was
+   * found. The caller must ensure that the memory is not reused meanwhile (see TailReplicas).
+   */
   find(address: number, position: number): boolean {
     const reference = this.#slots.load(address);
     if (reference < FIRST_REFERENCE) return false;
@@ -111,7 +120,7 @@ export class EntryReader {
     return true;
   }
 
-  /** True when what was read of the entry at `address` since locate() was valid throughout. */
+  /** Returns true if the entry at `address` has stayed valid since locate(), so the data read is correct. */
   confirm(address: number): boolean {
     return this.#slots.watermark() <= address && this.#sameTenancy();
   }
@@ -146,7 +155,7 @@ export class EntryReader {
     return false;
   }
 
-  /** In the order of their headers. */
+  /** Returns the ids of the entry's streams, in the order of their headers. */
   streams(): number[] {
     const ids: number[] = [];
     for (let i = 0; i < this.streamCount; i++)
@@ -154,12 +163,12 @@ export class EntryReader {
     return ids;
   }
 
-  /** Index in `words` of the i-th stream header. */
+  /** Returns the index in `words` of the i-th stream header. */
   streamHeader(i: number): number {
     return this.#base + ENTRY_HEADER_WORDS + i * this.#headerWords;
   }
 
-  /** A private copy of the payload; valid only if confirm() says so afterwards. */
+  /** Returns a private copy of the payload. The copy is valid only if confirm() returns true afterwards. */
   copyPayload(): Uint8Array {
     return this.bytes.slice(this.payloadOffset, this.payloadOffset + this.payloadBytes);
   }

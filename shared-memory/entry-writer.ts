@@ -1,6 +1,7 @@
 /**
- * Stages an entry: the payload as soon as it is known, the header once the token is. These are plain stores:
- * no other thread looks at the bytes before the slot's compareExchange publishes them.
+ * Helpers for staging an entry, that is, for writing its bytes before they are published. The payload is
+ * staged as soon as it is known, and the header when the token arrives. Plain stores suffice, because no
+ * other thread reads the bytes before the compareExchange on the slot publishes them.
  */
 import {
   ENTRY_ALIGNMENT,
@@ -18,7 +19,7 @@ import {
 } from './entry-layout.ts';
 import { highWord, lowWord, WORD_BYTES } from './words.ts';
 
-/** Below this, copying word by word beats TypedArray.set with its 50 ns of preparation. */
+/** Below this size, copying word by word is faster than TypedArray.set(), which has 50 ns of overhead. */
 export const SMALL_BYTES_MAX = 128;
 
 export interface EntryHeader {
@@ -31,13 +32,13 @@ export interface EntryHeader {
   kind: EntryKind;
 }
 
-/** Room for payloads that have to be moved before they are copied to several replicas. One a thread. */
+/** A scratch buffer for aligning a payload before it is copied to several replicas. Each thread has one. */
 export class PayloadScratch {
   #aligned = new Uint8Array(0);
 
   /**
-   * `payload`, or a private copy of it that starts on 8 bytes: bytes that are not aligned like their
-   * destination in shared memory are copied one at a time.
+   * Returns `payload` if it is aligned to 8 bytes, and otherwise an aligned private copy. A copy into
+   * shared memory runs byte by byte unless source and destination have the same alignment.
    */
   align(payload: Uint8Array): Uint8Array {
     if ((payload.byteOffset & (ENTRY_ALIGNMENT - 1)) === 0) return payload;
@@ -47,7 +48,7 @@ export class PayloadScratch {
   }
 }
 
-/** Writes the header; `headers` holds `headersWords` words of stream headers. */
+/** Writes the entry header at byte `offset`, followed by the first `headersWords` words of `headers`. */
 export function stageHeader(
   words: Int32Array,
   offset: number,
@@ -66,6 +67,6 @@ export function stageHeader(
   words[base + STREAM_COUNT_WORD] = header.streamCount | (header.kind << ENTRY_KIND_SHIFT);
   words[base + TOKEN_EPOCH_WORD] = header.epoch;
   for (let i = 0; i < headersWords; i++) words[base + ENTRY_HEADER_WORDS + i] = headers[i];
-  // The padding before the payload: replicas are alike byte for byte.
+  // Clear the padding before the payload, so that all replicas are identical byte for byte.
   if ((headersWords & 1) === 1) words[base + ENTRY_HEADER_WORDS + headersWords] = 0;
 }

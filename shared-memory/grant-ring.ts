@@ -1,13 +1,13 @@
 /**
- * To which stream each of the latest positions was granted: a word a position, so that a thread can pass
- * over what others write without a look at their entries.
+ * A ring that records the stream to which each recent position was granted, in one word per position. It
+ * lets a thread skip the entries of other streams without reading them.
  *
  *   UNKNOWN (0)     an entry of several streams, or a position that the sequencer has not granted
  *   NO_STREAM (-1)  an entry without streams
  *   stream + 1      (wraps)
  *
- * A position is noted under the sequencer's lock, BEFORE the tail passes it. Its word serves the position a
- * lap above next: a reader compares with the tail AFTER its loads (SequencerMemory.nextOf).
+ * A position is recorded under the sequencer's lock, BEFORE the tail passes it. Its word is reused one lap
+ * later, so a reader must compare with the tail AFTER its loads (SequencerMemory.nextOf).
  */
 import { STREAM_MASK } from './stream-header.ts';
 
@@ -23,30 +23,32 @@ export class GrantRing {
   readonly #mask: number;
   readonly length: number;
 
-  /** `words`: a power of two of them. */
+  /** The length of `words` must be a power of two. */
   constructor(words: Int32Array) {
     this.#words = words;
     this.#mask = words.length - 1;
     this.length = words.length;
   }
 
-  /** `position` goes to the first `count` of `streams`. Pairs with the load in nextOf(). */
+  /**
+   * Records that `position` is granted to the first `count` of `streams`. Pairs with the load in nextOf().
+   */
   note(position: number, streams: ArrayLike<number>, count: number): void {
     let word = NO_STREAM;
     if (count > 0) word = count === 1 ? (streams[0] + 1) | 0 : UNKNOWN;
     Atomics.store(this.#words, position & this.#mask, word);
   }
 
-  /** Nothing is known of the positions in [from, to). */
+  /** Marks the positions in [from, to) as UNKNOWN. */
   forget(from: number, to: number): void {
     for (let at = Math.max(from, to - this.length); at < to; at++) {
       Atomics.store(this.#words, at & this.#mask, UNKNOWN);
     }
   }
 
-  /** As SequencerMemory.nextOf(). */
+  /** Implements SequencerMemory.nextOf(), which also validates the result against the tail. */
   nextOf(streams: StreamSet, from: number, to: number): number {
-    // Neighbours often belong to the same stream.
+    // Remember the last stream skipped, because consecutive positions often belong to the same stream.
     let passed = NO_STREAM;
     for (let at = from; at < to; at++) {
       const word = Atomics.load(this.#words, at & this.#mask);

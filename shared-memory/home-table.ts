@@ -1,12 +1,12 @@
 /**
- * Which thread serves which actor, a word per actor. It is safe for two threads to serve the same actor, so
- * an outdated lookup costs a message, not an entry.
+ * Maps each actor to its host thread (its "home"), in one word per actor. Two threads can safely serve the
+ * same actor at once, so a stale lookup can waste a message but cannot lose an entry.
  */
 import { assert } from './assert.ts';
 import { NO_THREAD, type ThreadIndex } from './thread-table.ts';
 import { WORD_BYTES } from './words.ts';
 
-/** Words are moves so far and thread + 1: a zero-filled table is a table of homeless actors. */
+/** The low bits of a word hold thread + 1, and the high bits count the moves. Zero means no host thread. */
 const THREAD_BITS = 12;
 const THREAD_MASK = (1 << THREAD_BITS) - 1;
 
@@ -23,20 +23,20 @@ export class HomeTable {
     this.count = this.#words.length;
   }
 
-  /** The thread that serves the actor, or NO_THREAD. */
+  /** Returns the thread that hosts the actor, or NO_THREAD. */
   home(index: number): ThreadIndex {
     return (Atomics.load(this.#words, index) & THREAD_MASK) - 1;
   }
 
-  /** Another number each time that the actor comes to `thread`; 0 while it is served elsewhere. */
+  /** Returns a number that changes each time the actor moves to `thread`, or 0 if it is hosted elsewhere. */
   stay(index: number, thread: ThreadIndex): number {
     const word = Atomics.load(this.#words, index);
     return (word & THREAD_MASK) - 1 === thread ? word : 0;
   }
 
   move(index: number, thread: ThreadIndex): void {
-    assert(thread >= NO_THREAD && thread < THREAD_MASK, 'a home is a thread, or none');
-    // The count wraps after a million moves: no thread sleeps through so many between two looks.
+    assert(thread >= NO_THREAD && thread < THREAD_MASK, 'a host must be a valid thread index or NO_THREAD');
+    // The count wraps after about a million moves, far more than can happen between two checks.
     for (;;) {
       const seen = Atomics.load(this.#words, index);
       const moved = (((seen >>> THREAD_BITS) + 1) << THREAD_BITS) | (thread + 1) | 0;

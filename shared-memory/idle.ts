@@ -1,40 +1,44 @@
 /**
- * The only place where a thread rests, on its doorbell, and with a deadline: a ring can die with its ringer.
+ * The idle strategy of a thread: how it waits for work. A thread waits on its doorbell, a word in the
+ * thread table that other threads notify ("ring"). Every wait has a timeout, because a sender can die
+ * before it rings.
  *
  *   work ──▶ spin ──▶ doze ──▶ sleep
  *
- * It spins for about as long as being woken takes: an answer often comes sooner, and the thread that it waits
- * for may need this core. A doze is short and blocks, so that being woken costs little. In a sleep of run()
- * the event loop is free.
+ * The thread spins for about as long as a wake-up would take. A reply often arrives within that time, and
+ * spinning for longer could deprive the awaited thread of this core. A doze is a short blocking wait, from
+ * which waking is cheap. A sleep is a long wait; in run() it leaves the event loop free.
  *
- *   run(duty)     on the event loop: timers, control messages and file I/O of the thread go on
- *   drive(duty)   blocks the thread, and the timers of its event loop
+ *   run(duty)     polls on the event loop, so timers, control messages and file I/O continue
+ *   drive(duty)   blocks the thread, including the timers of its event loop
  */
 import { performance, setImmediate } from './real-time.ts';
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 
 export interface Duty {
-  /** Does whatever can be done without blocking; true if there was anything to do. */
+  /** Does all work that is possible without blocking. Returns true if there was any. */
   turn(): boolean;
-  /** Whether run() goes on. */
+  /** Returns whether run() should continue. */
   wanted(): boolean;
-  /** Milliseconds until a timer is due; Infinity without one. */
+  /** Returns the milliseconds until the next timer is due, or Infinity if there is no timer. */
   untilTimer(): number;
-  /** True where other code of the thread waits for what the last turn has done: it goes first. */
+  /**
+   * Returns true if run() should yield to the event loop after work, because other code awaits the result.
+   */
   yieldsAfterWork(): boolean;
-  /** True where the event loop has I/O that must not wait: nothing blocks it, however short. */
+  /** True if the event loop serves latency-sensitive I/O, so run() must not block it even briefly. */
   readonly isForIo?: boolean;
-  /** Told before sleeping (true) and after waking (false), not of dozing. */
+  /** Called with true before a sleep and with false after it. It is not called for a doze. */
   resting?(asleep: boolean): void;
 }
 
-/** A lost ring costs no more than this. */
+/** The timeout of a sleep, which bounds the delay that a lost wake-up can cause. */
 const SLEEP_MS_MAX = 500;
-/** Event loop turns are given away this often while spinning or dozing. */
+/** The interval at which run() yields to the event loop while it spins or dozes. */
 const YIELD_MS = 0.5;
 /** A thread without work for this long goes to sleep. */
 const DOZE_MS = 2;
-/** Turns without work between two looks at the clock. */
+/** The number of idle polls between two reads of the clock. */
 const TURNS_PER_CLOCK = 32;
 const SPIN_MS = 0.05;
 
@@ -44,7 +48,10 @@ export class Idle {
   readonly #threads: ThreadTable;
   readonly #thread: ThreadIndex;
   running = false;
-  /** run() sleeps, and sees only what rings: rings must keep coming even while drive() turns in between. */
+  /**
+   * True while run() sleeps. Only a ring wakes run(), so the thread must stay marked as sleeping even if
+   * drive() polls in the meantime.
+   */
   asleep = false;
   #left = false;
   #workedMs = 0;
@@ -54,11 +61,12 @@ export class Idle {
     this.#thread = thread;
   }
 
-  /** The thread's index may get another tenant: its words are not touched any more. */
+  /** Stops writing to the thread table, so that the thread's index can be reused. */
   leave(): void {
     this.#left = true;
   }
 
+  /** Polls `duty` on the event loop until `duty.wanted()` returns false. Returns immediately. */
   run(duty: Duty): void {
     if (this.running) return;
     this.running = true;
@@ -67,7 +75,7 @@ export class Idle {
     setImmediate(() => this.#spin(duty));
   }
 
-  /** Blocks until `done()`, and turns meanwhile. */
+  /** Blocks the thread and polls `duty` until `done()` returns true. */
   drive(duty: Duty, done: () => boolean): void {
     this.#threads.setTurning(this.#thread, true);
     let workedMs = performance.now();
@@ -87,10 +95,13 @@ export class Idle {
     if (!this.running || this.asleep) this.#threads.setTurning(this.#thread, false);
   }
 
-  /** Rests until a ring, a timer or `untilMs`; true when there was work instead. A doze counts as busy. */
+  /**
+   * Blocks until the doorbell rings, a timer is due or the clock reaches `untilMs`. Returns true if it
+   * found work instead. A dozing thread still counts as busy.
+   */
   #block(duty: Duty, done: () => boolean, untilMs: number, dozes: boolean): boolean {
     const heard = this.#threads.prepareToSleep(this.#thread);
-    // Announced as sleeping BEFORE the last look: a sender either sees that or is seen here.
+    // The thread is marked as sleeping BEFORE this last poll: a sender sees the mark, or we see its work.
     const worked = duty.turn();
     const restMs = Math.min(duty.untilTimer(), untilMs - performance.now());
     if (!worked && !done() && restMs > 0) {
@@ -133,7 +144,8 @@ export class Idle {
 
   #sleep(duty: Duty): void {
     const heard = this.#threads.prepareToSleep(this.#thread);
-    // As in #block: announce, then look once more; the turn may have set a timer.
+    // As in #block(), poll once more after the mark. The poll may set a timer, so read the timeout
+    // afterwards.
     const worked = duty.turn();
     const timeoutMs = Math.min(duty.untilTimer(), SLEEP_MS_MAX);
     if (worked || timeoutMs <= 0) return this.#wake(duty);

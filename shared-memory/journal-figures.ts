@@ -1,13 +1,13 @@
-/** What the journal has done for a log. The thread with the pen writes it, for the stats of all threads. */
+/** The journal's statistics in shared memory. The holder of the write lock updates them for all threads. */
 import { JOURNAL_FIGURES_OFFSET } from './sequencer-layout.ts';
 
-/** Indexes of the figures. */
+/** Indexes into the statistics array. */
 export const Figure = {
   SYNCS: 0,
   BYTES: 1,
   SLOWEST_MS: 2,
   FILE_BYTES: 3,
-  /** Why the disk lacks the end of a closed log, such as DISK_FULL; 0: it does not. */
+  /** The reason why the last entries of a closed log are not on disk, such as DISK_FULL, or 0 if they are. */
   LACKS_END: 4,
   /** Set to 1 by any thread, BEFORE its first change that does not wait for the disk. */
   TOLD_EARLY: 5,

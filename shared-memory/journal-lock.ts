@@ -1,34 +1,38 @@
 /**
- * The right to write the next batch of a store's file, and where that file ends (protocol.md#pen).
+ * The write lock of a store's file (protocol.md#pen). Its holder may write the next batch. The lock also
+ * protects the description of where the file ends.
  *
  *    0 +---------------------------------------------------------------+
- *      | pen · wanted: the journal waits for the pen                   |
+ *      | holder · wanted: the journal is waiting for the lock          |
  *    8 +---------------------------------------------------------------+
- *      | the end of the file: 9 doubles                                |  the thread with the pen
+ *      | the end of the file: 9 doubles                                |  the lock holder
  *      +---------------------------------------------------------------+
  *
  *   JOURNAL ◀──▶ FREE ◀──▶ a caller's incarnation ──▶ DROPPED, or its thread dies ──▶ JOURNAL
- *                                    └────────────▶ SYNC_FAILED, REPLACED: for ever
+ *                                    └────────────▶ SYNC_FAILED, REPLACED (both final)
  */
 import { JOURNAL_PEN_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';
 
-/** Beside incarnations, which start at 1. After DROPPED only the file itself knows where it ends. */
+/**
+ * The states of the lock other than a holder's incarnation, which is at least 1. After DROPPED, the stored
+ * end is invalid and must be recovered from the file.
+ */
 export const Pen = { JOURNAL: 0, FREE: -1, DROPPED: -2, SYNC_FAILED: -3, REPLACED: -4 } as const;
 
 const [PEN, WANTED] = [0, 1];
 const [END, WINDOW, SEGMENT, SEGMENTS, COUNT] = [0, 6, 7, 8, 9];
 
-/** What the next batch follows. */
+/** The end of the file, where the next batch is appended. */
 export interface BatchEnd {
-  /** In the last segment, from its beginning. */
+  /** The byte offset within the last segment. */
   readonly offset: number;
-  /** Of the last batch; 0: there is none. */
+  /** The sequence number of the last batch, or 0 if there is no batch. */
   readonly number: number;
   readonly checksum: number;
-  /** Where in the file the last batch begins. */
+  /** The file offset at which the last batch begins. */
   readonly last: number;
-  /** First position that no batch has. */
+  /** The first log position that is not in any batch. */
   readonly mark: number;
   readonly trimMark: number;
 }
@@ -37,7 +41,7 @@ export class JournalPen {
   readonly #words: Int32Array;
   readonly #end: Float64Array;
 
-  /** `buffer` is that of the sequencer. */
+  /** `buffer` is the sequencer's buffer. */
   constructor(buffer: SharedArrayBuffer) {
     this.#words = new Int32Array(buffer, JOURNAL_PEN_OFFSET, 2);
     this.#end = new Float64Array(buffer, JOURNAL_PEN_OFFSET + LONG_BYTES, COUNT);
@@ -47,33 +51,37 @@ export class JournalPen {
     return Atomics.load(this.#words, PEN);
   }
 
-  /** False: `from` does not have it. Publishes the end; pairs with the pass() of the next holder. */
+  /**
+   * Transfers the lock, and returns false if `from` does not hold it. This publishes the end of the file,
+   * and pairs with the next holder's pass().
+   */
   pass(from: number, to: number): boolean {
     return Atomics.compareExchange(this.#words, PEN, from, to) === from;
   }
 
-  /** Advice: without it, a caller that never pauses would keep the pen from the journal. */
+  /** Sets a hint that the journal is waiting. Without it, a busy caller could starve the journal. */
   want(isWanted: boolean): void {
     Atomics.store(this.#words, WANTED, isWanted ? 1 : 0);
   }
 
+  /** True if the lock is free and the journal is not waiting for it, so a caller may take it. */
   get isOffered(): boolean {
     return this.holder() === Pen.FREE && Atomics.load(this.#words, WANTED) === 0;
   }
 
-  // Plain accesses: everything from here on needs the pen.
+  // The members below use plain accesses, so the caller must hold the lock.
 
   get end(): BatchEnd {
     const { 0: offset, 1: number, 2: checksum, 3: last, 4: mark, 5: trimMark } = this.#end;
     return { offset, number, checksum, last, mark, trimMark };
   }
 
-  /** Of the last batch. */
+  /** The grant window that the last batch recorded (protocol.md#durable). */
   get window(): number {
     return this.#end[WINDOW];
   }
 
-  /** The one that is written to, and how many the file has. */
+  /** The index of the segment being written, and the number of segments in the file. */
   get segment(): { readonly index: number; readonly count: number } {
     return { index: this.#end[SEGMENT], count: this.#end[SEGMENTS] };
   }

@@ -1,6 +1,7 @@
 /**
- * How many bytes the log holds, and how many it may hold. Checkpoints, history, the window and the limit are
- * all decided by these numbers. They are estimates: no promise about the log's contents depends on them.
+ * Tracks how many bytes the log holds and how many it may hold. These numbers drive checkpoints, history
+ * retention, the in-memory window and the size limit. They are estimates, and no guarantee about the log's
+ * contents depends on them.
  *
  *    0 +---------------------------------------------------------------+
  *      | the fields below, 64 bits each                                |
@@ -11,14 +12,14 @@
  */
 import { ceilPowerOfTwo, LONG_BYTES, loadLong, raiseLong, storeLong } from './words.ts';
 
-/** The bytes of all entries that were ever counted. */
+/** The total bytes of all entries counted so far. */
 const TOTAL = 0;
 const STEP = 1;
-/** For each chain; 0: there is none. */
+/** The size limit of each chain, or 0 for no limit. */
 const LIMIT = 2;
-/** 1 + the bytes that the store's file can still take; 0: unknown. */
+/** 1 + the bytes by which the store's file can still grow, or 0 if unknown. */
 const DISK_FREE = 3;
-/** The current state of the objects depends on no position below it. */
+/** The current state of the objects does not depend on any position below this one. */
 const STATE_START = 4;
 /**
  * Sums over the changes whose effect on the data was estimated: see
@@ -31,7 +32,10 @@ const MEASURED_TOTAL = 11;
 const FIELDS = 16;
 
 const SAMPLES = 2 ** 16;
-/** For a log that has no limit, or whose limit may be raised: 1 TiB in usual steps. Touched as it is used. */
+/**
+ * The ring size for a log whose limit is absent or can be raised. It covers 1 TiB at the usual step size.
+ * Its pages use memory only once they are written.
+ */
 export const SAMPLES_UNBOUNDED = 2 ** 22;
 const [STEP_MIN, STEP_USUAL] = [256, 256 * 1024];
 const STEPS_PER_LIMIT = 256;
@@ -53,7 +57,7 @@ export function allocateUsage(
   return buffer;
 }
 
-/** The counters at the moment that a measurement of the data refers to. */
+/** A snapshot of the counters, taken at the moment that a measurement of the data refers to. */
 export interface UsageMoment {
   readonly total: number;
   readonly growth: number;
@@ -62,11 +66,11 @@ export interface UsageMoment {
 }
 
 export interface DataEstimate {
-  /** The last measurement, plus the estimated growth of the tracked changes since. */
+  /** The last measurement, plus the estimated growth from tracked changes since then. */
   readonly bytes: number;
-  /** The bytes of all other entries since. The data has usually grown by less than that. */
+  /** The bytes of untracked entries since the measurement. The data has usually grown by less than this. */
   readonly untrackedBytes: number;
-  /** The bytes of all entries since, tracked or not. */
+  /** The bytes of all entries since the measurement, tracked or not. */
   readonly bytesSinceMeasured: number;
   /** Whether a change since the measurement has freed an unknown amount. */
   readonly hasBulkRemovals: boolean;
@@ -88,13 +92,13 @@ export class LogUsage {
     return loadLong(this.#longs, TOTAL);
   }
 
-  /** Counts `bytes` of entries that lie at or shortly below `position`. */
+  /** Adds `bytes` to the total, for entries at or slightly below `position`. */
   add(bytes: number, position: number): void {
     for (;;) {
       const before = this.total();
       const last = Math.floor((before + bytes) / this.step);
       const first = Math.max(Math.floor(before / this.step), last - this.#samples) + 1;
-      // BEFORE the total: a thread that dies in between leaves no stale sample in use.
+      // Store the samples BEFORE the total, so that a crash in between leaves no stale sample in use.
       for (let k = first; k <= last; k++) storeLong(this.#longs, this.#sampleAt(k), position);
       const seen = BigInt(before);
       if (Atomics.compareExchange(this.#longs, TOTAL, seen, BigInt(before + bytes)) === seen)
@@ -102,7 +106,10 @@ export class LogUsage {
     }
   }
 
-  /** The bytes of the entries from `position` on, less at most one step. At most what the ring covers. */
+  /**
+   * Returns the bytes of the entries at and above `position`. The result may be up to one step too low, and
+   * is capped at the range that the ring covers.
+   */
   bytesSince(position: number): number {
     const total = this.total();
     let high = Math.floor(total / this.step) + 1;
@@ -115,23 +122,23 @@ export class LogUsage {
     return Math.max(0, total - low * this.step);
   }
 
-  /** A position from which on the log holds about `bytes`; 0 if it has never held as many. */
+  /** Returns the position above which the log holds about `bytes` bytes, or 0 if it never held that many. */
   positionBefore(bytes: number): number {
     const k = Math.floor((this.total() - bytes) / this.step);
     return k > 0 ? loadLong(this.#longs, this.#sampleAt(k)) : 0;
   }
 
-  /** The option `logBytes`; Infinity: there is no limit. */
+  /** Returns the `logBytes` option, or Infinity if there is no limit. */
   limit(): number {
     return loadLong(this.#longs, LIMIT) || Number.POSITIVE_INFINITY;
   }
 
-  /** Another process of the cluster has raised the limit, or removed it. */
+  /** Updates the limit after another process of the cluster has raised or removed it. */
   setLimit(limit: number): void {
     storeLong(this.#longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   }
 
-  /** The bytes that the store's file can take beyond the durable mark; Infinity: unknown. */
+  /** Returns how many bytes beyond the durable mark the store's file can hold, or Infinity if unknown. */
   diskFree(): number {
     const stored = loadLong(this.#longs, DISK_FREE);
     return stored === 0 ? Number.POSITIVE_INFINITY : stored - 1;
@@ -145,7 +152,7 @@ export class LogUsage {
     );
   }
 
-  /** Everything below it is history: the log could be trimmed there without changing any object. */
+  /** Returns the position below which the log is only history: trimming there would change no object. */
   stateStart(): number {
     return loadLong(this.#longs, STATE_START);
   }
@@ -154,13 +161,13 @@ export class LogUsage {
     raiseLong(this.#longs, STATE_START, position);
   }
 
-  /** Records a change that takes `bytes` in the log and grows the data by `growth`. */
+  /** Records a change that occupies `bytes` in the log and grows the data by `growth` bytes. */
   track(growth: number, bytes: number): void {
     Atomics.add(this.#longs, TRACKED_BYTES, BigInt(bytes));
     Atomics.add(this.#longs, TRACKED_GROWTH, BigInt(Math.round(growth)));
   }
 
-  /** A change has freed an unknown amount of data. */
+  /** Records that a change has freed an unknown amount of data. */
   noteBulkRemoval(): void {
     Atomics.add(this.#longs, BULK_REMOVALS, 1n);
   }
@@ -174,7 +181,7 @@ export class LogUsage {
     };
   }
 
-  /** The data took `dataBytes` at `moment`. Threads may measure at the same time: the last one counts. */
+  /** Records that the data occupied `dataBytes` at `moment`. Among concurrent calls, the last one wins. */
   setMeasured(dataBytes: number, moment: UsageMoment): void {
     storeLong(this.#longs, BASE_DATA, Math.round(dataBytes) - moment.growth);
     storeLong(this.#longs, BASE_BYTES, moment.total - moment.bytes);

@@ -1,6 +1,7 @@
 /**
- * Every mailbox of a log in one buffer: a ring per ordered pair of threads, at least one of which is an
- * actor thread. Client threads never talk to each other. Allocated at once, touched lazily.
+ * All mailboxes of a log, in one buffer. There is a ring for each ordered pair of threads that includes an
+ * actor thread; client threads never exchange messages. The buffer is allocated up front, but its pages use
+ * memory only once they are written.
  */
 import { assert } from './assert.ts';
 import { MailboxReceiver, MailboxSender, mailboxBytesFor } from './mailbox.ts';
@@ -10,15 +11,15 @@ import { CACHE_LINE_BYTES } from './words.ts';
 export interface GridSizes {
   /** Threads [0, actorThreads) host actors. */
   readonly actorThreads: number;
-  /** All threads, the actor threads included. */
+  /** The total number of threads, including the actor threads. */
   readonly threads: number;
-  /** Words of one ring; a power of two. */
+  /** The size of one ring in words. Must be a power of two. */
   readonly ringWords: number;
 }
 
 export function gridBytesFor({ actorThreads, threads, ringWords }: GridSizes): number {
   const ringBytes = mailboxBytesFor(ringWords);
-  assert(ringBytes % CACHE_LINE_BYTES === 0, 'rings start on a cache line');
+  assert(ringBytes % CACHE_LINE_BYTES === 0, 'each ring must start on a cache line');
   return 2 * actorThreads * threads * ringBytes;
 }
 
@@ -27,30 +28,32 @@ export class MailboxGrid {
   readonly #sizes: GridSizes;
 
   constructor(buffer: SharedArrayBuffer, sizes: GridSizes) {
-    assert(buffer.byteLength >= gridBytesFor(sizes), 'the buffer holds every ring');
+    assert(buffer.byteLength >= gridBytesFor(sizes), 'the buffer must be large enough for every ring');
     this.#words = new Int32Array(buffer);
     this.#sizes = sizes;
   }
 
-  /** True when messages can pass between the two threads. */
+  /** Returns true if the two threads can exchange messages. */
   connects(a: ThreadIndex, b: ThreadIndex): boolean {
     return a !== b && (a < this.#sizes.actorThreads || b < this.#sizes.actorThreads);
   }
 
-  /** The sending end; `from` is the calling thread. */
+  /** Creates the sending end of a mailbox. `from` must be the calling thread. */
   sender(from: ThreadIndex, to: ThreadIndex): MailboxSender {
     return new MailboxSender(this.#words, this.#offset(from, to), this.#sizes.ringWords);
   }
 
-  /** The receiving end; `to` is the calling thread. */
+  /** Creates the receiving end of a mailbox. `to` must be the calling thread. */
   receiver(from: ThreadIndex, to: ThreadIndex): MailboxReceiver {
     return new MailboxReceiver(this.#words, this.#offset(from, to), this.#sizes.ringWords);
   }
 
-  /** Rings into an actor thread first, then rings from an actor thread to a client thread. */
+  /**
+   * Returns a ring's byte offset. The rings to actor threads come first, then the rings to client threads.
+   */
   #offset(from: ThreadIndex, to: ThreadIndex): number {
     const { actorThreads, threads, ringWords } = this.#sizes;
-    assert(this.connects(from, to), `threads ${from} and ${to} talk to each other`);
+    assert(this.connects(from, to), `the threads must be connected: from=${from}, to=${to}`);
     const ring = to < actorThreads ? to * threads + from : (actorThreads + from) * threads + to;
     return ring * mailboxBytesFor(ringWords);
   }

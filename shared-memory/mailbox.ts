@@ -1,5 +1,5 @@
 /**
- * A mailbox: a ring of records from one thread to one other thread.
+ * A mailbox is a single-producer, single-consumer ring of variable-length records.
  *
  *    0 +---------------------------------------------------------------+
  *      | published: words ever published (wraps at 2^32)               |  the sender writes
@@ -11,14 +11,14 @@
  *      | PADDING: the rest up to the end of the ring is skipped        |
  *      +---------------------------------------------------------------+
  *
- * A record lies in one piece. It exists for the receiver only once `published` covers it: a sender
- * that dies before has sent nothing.
+ * A record is contiguous and never wraps around the end of the ring. The receiver sees a record only after
+ * `published` covers it, so a sender that dies before publishing has sent nothing.
  */
 import { assert } from './assert.ts';
 import { CACHE_LINE_BYTES, WORD_BYTES } from './words.ts';
 
 export const PUBLISHED_OFFSET = 0;
-/** Two lines apart: the hardware fetches lines in pairs. */
+/** The two counters are two cache lines apart, because processors fetch lines in pairs. */
 export const CONSUMED_OFFSET = 2 * CACHE_LINE_BYTES;
 export const MAILBOX_HEADER_BYTES = 4 * CACHE_LINE_BYTES;
 export const PADDING = -1;
@@ -27,13 +27,13 @@ export function mailboxBytesFor(ringWords: number): number {
   return MAILBOX_HEADER_BYTES + ringWords * WORD_BYTES;
 }
 
-assert(PUBLISHED_OFFSET === 0 && PADDING < 0, 'a zero-filled buffer is an empty mailbox');
+assert(PUBLISHED_OFFSET === 0 && PADDING < 0, 'a zero-filled buffer must be an empty mailbox');
 
-/** Returned by claim when the ring is full, and by next when it is empty. */
+/** Returned by claim() when the ring is full, and by next() when it is empty. */
 export const NO_RECORD = -1;
 
 abstract class MailboxEnd {
-  /** The whole buffer; record indexes are into this view. */
+  /** A view of the whole buffer. Record indexes refer to this view. */
   readonly words: Int32Array;
   readonly ringWords: number;
   protected readonly published: number;
@@ -48,7 +48,7 @@ abstract class MailboxEnd {
     this.consumed = (offset + CONSUMED_OFFSET) / WORD_BYTES;
     this.first = (offset + MAILBOX_HEADER_BYTES) / WORD_BYTES;
     this.mask = ringWords - 1;
-    assert(ringWords > 1 && (ringWords & this.mask) === 0, 'the ring size is a power of two');
+    assert(ringWords > 1 && (ringWords & this.mask) === 0, 'the ring size must be a power of two');
   }
 }
 
@@ -58,12 +58,13 @@ export class MailboxSender extends MailboxEnd {
   #consumedSeen = Atomics.load(this.words, this.consumed);
 
   /**
-   * Index in `words` of a record of `length` words, at most half a ring, so that it finds room wherever the
-   * ring stands. Its first word is set, and the caller fills the others with plain stores. NO_RECORD: the
-   * ring is full until the receiver has consumed something. Never blocks.
+   * Reserves a record of `length` words and returns its index in `words`, or NO_RECORD if the ring is full.
+   * The first word is set to the length, and the caller fills in the rest with plain stores. Never blocks.
+   *
+   * `length` must be at most half the ring, so that the record fits into an empty ring at any offset.
    */
   claim(length: number): number {
-    assert(length > 0 && length <= this.ringWords >> 1, 'a record fits half the ring');
+    assert(length > 0 && length <= this.ringWords >> 1, 'a record must fit in half the ring');
     const start = this.#next & this.mask;
     const untilEnd = this.ringWords - start;
     const skipped = length <= untilEnd ? 0 : untilEnd;
@@ -79,12 +80,12 @@ export class MailboxSender extends MailboxEnd {
     return index;
   }
 
-  /** True when something was claimed since the last publish. */
+  /** True if a record was claimed since the last publish(). */
   get unpublished(): boolean {
     return this.#next !== this.#publishedNow;
   }
 
-  /** Shows every claimed record to the receiver with one store. */
+  /** Makes all claimed records visible to the receiver, with a single store. */
   publish(): void {
     this.#publishedNow = this.#next;
     // Publishes the records; pairs with the load in MailboxReceiver.next().
@@ -98,8 +99,8 @@ export class MailboxReceiver extends MailboxEnd {
   #publishedSeen = this.#next;
 
   /**
-   * Index in `words` of the next record, or NO_RECORD. Its first word is its length. It is valid until
-   * release(). Never blocks.
+   * Returns the index in `words` of the next record, or NO_RECORD if there is none. The record's first word
+   * is its length. The record stays valid until release(). Never blocks.
    */
   next(): number {
     if (this.#next === this.#publishedSeen) {
@@ -114,12 +115,12 @@ export class MailboxReceiver extends MailboxEnd {
       start = 0;
       length = this.words[this.first];
     }
-    assert(length > 0 && start + length <= this.ringWords, 'a record lies inside the ring');
+    assert(length > 0 && start + length <= this.ringWords, 'a record must lie inside the ring');
     this.#next = (this.#next + length) | 0;
     return this.first + start;
   }
 
-  /** Returns the space of every record read so far to the sender; true if there was any. */
+  /** Lets the sender reuse the space of all records read so far. Returns true if any space was released. */
   release(): boolean {
     if (this.#consumedNow === this.#next) return false;
     this.#consumedNow = this.#next;

@@ -1,26 +1,28 @@
-/** A thread's private copies of payloads in shared memory. */
+/** Copies payloads out of shared memory into buffers that are private to a thread. */
 import { ENTRY_ALIGNMENT } from './entry-layout.ts';
 import type { EntryReader } from './entry-reader.ts';
 
-/** Payloads that are kept share chunks of this size, unless they are longer than a quarter of it. */
+/**
+ * Retained payloads share buffers of this size. A payload longer than a quarter of it gets its own buffer.
+ */
 const CHUNK_BYTES = 8192;
 
-/** The bytes [start, end). */
+/** A payload that occupies the range [start, end) of `bytes`. `fields` is a view of the same buffer. */
 export type Payload = Readonly<Pick<PayloadCopy, 'bytes' | 'fields' | 'start' | 'end'>>;
 
 export class PayloadCopy {
   readonly #bytesMax: number;
-  /** Allocated at the first load: many passes over the log load nothing. */
+  /** Allocated by the first load(), because many passes over the log load nothing. */
   bytes: Buffer = Buffer.allocUnsafeSlow(0);
   fields = new DataView(this.bytes.buffer);
-  /** What was loaded last, valid until the next load() unless it is kept. */
+  /** The range of the payload loaded last. The next load() overwrites it unless keep() was called. */
   start = 0;
   end = 0;
-  /** Where the next payload goes: what is below it is kept. */
+  /** The offset for the next payload. The bytes below it belong to retained payloads. */
   #next = 0;
   #payload: Uint8Array = new Uint8Array(0);
 
-  /** `bytesMax`: of any payload in the log. */
+  /** `bytesMax` is the maximum size of a payload in the log. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -36,8 +38,8 @@ export class PayloadCopy {
   }
 
   /**
-   * Copies the payload of the located entry, or what it has of the bytes [start, end). False if no entry can
-   * be that long: the memory has been reclaimed.
+   * Copies the payload of the entry that `reader` has located, or its part within [start, end). Returns
+   * false if the payload's length is impossibly large, which means that the memory has been reclaimed.
    */
   load(reader: EntryReader, start = 0, end = Number.POSITIVE_INFINITY): boolean {
     const { payloadBytes, payloadOffset } = reader;
@@ -56,15 +58,18 @@ export class PayloadCopy {
     return true;
   }
 
-  /** What was loaded last, and stays as it is. Look at it before the next load(). */
+  /**
+   * Protects the bytes of the payload loaded last from being overwritten. The result may be this object, so
+   * read its fields before the next load().
+   */
   keep(): Payload {
     const length = this.end - this.start;
     if (length <= CHUNK_BYTES / 4) {
-      // Bytes that are aligned like those in shared memory are copied many at a time.
+      // Keep the next payload aligned like the entries in shared memory, which makes copying faster.
       this.#next = (this.end + ENTRY_ALIGNMENT - 1) & -ENTRY_ALIGNMENT;
       return this;
     }
-    // Nothing short keeps the memory of something long.
+    // Use a separate buffer, so that a small retained payload cannot keep a large one in memory.
     const bytes = Buffer.allocUnsafeSlow(length);
     bytes.set(this.payload);
     return { bytes, fields: new DataView(bytes.buffer), start: 0, end: length };

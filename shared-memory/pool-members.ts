@@ -1,13 +1,13 @@
 /**
- * The threads that end with a pool: its own, and those of the pools that they have created. The table is in
- * shared memory, so that it is complete even while those threads are blocked.
+ * The threads that exit together with a pool: its own workers, and the workers of pools that they created.
+ * The table is in shared memory, so that it is complete even while those threads are blocked.
  *
- * A joining thread writes its entry and then reads STOPPED. The pool sets STOPPED and then reads the entries.
- * So at least one of the two sees the other.
+ * A joining thread writes its entry and then reads STOPPED. The pool sets STOPPED and then reads the
+ * entries. So at least one of the two sees the other's write.
  */
 import type { ThreadIndex } from './thread-table.ts';
 
-/** STOPPED, followed by one incarnation for each index of the thread table; 0 for none. */
+/** The STOPPED flag, followed by one incarnation for each index of the thread table (0 for no member). */
 export type PoolMembers = Int32Array;
 
 const STOPPED = 0;

@@ -1,58 +1,64 @@
 /**
- * Which processes live in a log that several share, and which of their threads and sessions, as they say
- * themselves. Written by this process's gateway, read by its threads.
+ * The live processes of a log that a cluster shares, and the live threads and sessions that each process
+ * has reported. This process's gateway writes the table, and its other threads read it.
  *
  *    0 +---------------------------------------------------------------+
- *      | until when no process can take this one for dead (64 bit):    |
- *      | microseconds of the monotonic clock                           |
- *    8 | version: its lowest bit names the list that is valid          |
- *   12 | the highest number that any process had                       |
+ *      | the time until which no process can consider this one dead    |
+ *      | (64 bit), in microseconds of the monotonic clock              |
+ *    8 | version: its lowest bit selects the valid list                |
+ *   12 | the highest process number seen so far                        |
  *   64 +---------------------------------------------------------------+
- *      | two lists: how many words follow · per process: its number ·  |
+ *      | two lists, each: length in words · per process: its number ·  |
  *      | upTo · count of pairs · pairs of thread and session           |
  *      +---------------------------------------------------------------+
  *
- * A thread's incarnation begins with the number of its process, so that no two have the same anywhere.
+ * The high bits of an incarnation are the process number, so incarnations are unique across the cluster.
  */
 import { monotonicMs } from './real-time.ts';
 import { isEarlierSession } from './view-table.ts';
 import { CACHE_LINE_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 
-/** What a process says. It stays true: an old one says too little, and nothing wrong. */
+/** A process's report of its live threads. An outdated report is incomplete, but never wrong. */
 export interface Survivors {
-  /** An incarnation: of the threads up to this one only those in `living` live. */
+  /** The highest incarnation that the report covers. A covered thread is alive only if it is in `living`. */
   readonly upTo: number;
-  /** With the number of the session that each has now: those before it have ended. */
+  /** Each live thread with the number of its current session. All its earlier sessions have ended. */
   readonly living: readonly (readonly [thread: number, session: number])[];
 }
 
-/** 'ended': the session, while its thread lives. */
+/**
+ * 'ended' means that the session has ended but its thread is alive. 'dead' means that the thread has
+ * exited.
+ */
 export type SessionLife = 'alive' | 'ended' | 'dead';
 
 export const PROCESS_NUMBERS = 2 ** 15;
-/** Of the threads that one process may have in its life. */
+/** The low bits of an incarnation, which number the threads that a process starts during one run. */
 const THREAD_BITS = 16;
-/** Left for actor threads that take the place of dead ones. */
+/** Incarnations reserved for actor threads that replace dead ones. */
 const SPARE_NUMBERS = 2 ** 10;
 
 const VERSION = 2;
 const HIGHEST = 3;
 const FIRST_WORD = CACHE_LINE_BYTES / WORD_BYTES;
 const PROCESS_WORDS = 3;
-/** Of all processes together. */
+/** The maximum number of threads in a list, across all processes. */
 const THREADS_MAX = 2 ** 15;
 const LIST_WORDS = 1 + PROCESS_WORDS * PROCESS_NUMBERS + 2 * THREADS_MAX;
 const NOTHING_SAID: Survivors = { upTo: -1, living: [] };
 
-/** By process: upTo, and the session of each thread that lives. */
+/** Maps a process number to its `upTo` and to the current session of each live thread. */
 type Known = Map<number, readonly [upTo: number, sessions: ReadonlyMap<number, number>]>;
 
-/** The incarnations of the process are above it. */
+/** Returns the base of a process's incarnations. All of them are above this value. */
 export function firstIncarnation(process: number): number {
   return process << THREAD_BITS;
 }
 
-/** Whether another thread may attach, after `numbered` of them: else it has another process's number. */
+/**
+ * Returns whether another thread may attach after `numbered` incarnations were issued. Beyond that limit,
+ * incarnations would overflow into the next process number.
+ */
 export function hasNumbers(numbered: number): boolean {
   return numbered % 2 ** THREAD_BITS < 2 ** THREAD_BITS - SPARE_NUMBERS;
 }
@@ -61,7 +67,7 @@ export function processOf(incarnation: number): number {
   return incarnation >>> THREAD_BITS;
 }
 
-/** The number of a process in a log that was moved here, after `earlier` of them elsewhere. */
+/** Returns a process's number in a log that was migrated here after using `earlier` numbers elsewhere. */
 export function processAfter(earlier: number, process: number): number {
   return ((earlier + process - 1) % (PROCESS_NUMBERS - 1)) + 1;
 }
@@ -85,7 +91,7 @@ export class ProcessTable {
     this.#longs = new BigInt64Array(buffer, 0, 1);
   }
 
-  /** As far as gateways have told. */
+  /** Returns the state of a thread's session, according to the reports received so far. */
   lifeOf(incarnation: number, session: number): SessionLife {
     const known = this.#read().get(processOf(incarnation));
     if (known === undefined) return 'dead';
@@ -100,7 +106,10 @@ export class ProcessTable {
     return this.#read().size;
   }
 
-  /** The gateway alone: the processes that live, and what each has said, as far as there is room for that. */
+  /**
+   * Publishes the live processes and their reports. A report that does not fit is treated as absent. Only
+   * the gateway may call it.
+   */
   setLiving(processes: ReadonlyMap<number, Survivors | undefined>): void {
     const version = (Atomics.load(this.#words, VERSION) + 1) | 0;
     const first = listAt(version);
@@ -113,7 +122,7 @@ export class ProcessTable {
     }
     Atomics.store(this.#words, first, at - first);
     Atomics.store(this.#words, HIGHEST, Math.max(this.highest(), ...processes.keys()));
-    // Publishes the list; pairs with both loads in #read(). A death before leaves the other one valid.
+    // Publishes the list; pairs with both loads in #read(). Until this store, the other list stays valid.
     Atomics.store(this.#words, VERSION, version);
   }
 
@@ -121,12 +130,12 @@ export class ProcessTable {
     return Atomics.load(this.#words, HIGHEST);
   }
 
-  /** Whether another process may already have taken what this one's threads hold. */
+  /** Returns true if other processes may consider this one dead, and may have taken over its locks. */
   isCutOff(): boolean {
     return monotonicMs() * 1000 >= loadLong(this.#longs, 0);
   }
 
-  /** The gateway alone. `ms` of monotonicMs(). */
+  /** Records until when this process's lease is safe, in monotonicMs() time. Only the gateway may call it. */
   livesUntil(ms: number): void {
     storeLong(this.#longs, 0, Math.floor(ms * 1000));
   }
@@ -138,7 +147,7 @@ export class ProcessTable {
       const first = listAt(version);
       const length = Atomics.load(this.#words, first);
       const words = Array.from({ length }, (_, i) => Atomics.load(this.#words, first + 1 + i));
-      // This list is written anew only after the other one has become valid.
+      // The copy is intact if the version is unchanged: a list is rewritten only while the other is valid.
       if (Atomics.load(this.#words, VERSION) !== version) continue;
       this.#known = decode(words);
       this.#version = version;

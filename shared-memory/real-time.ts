@@ -1,29 +1,29 @@
 /**
- * The clock and the timers of Node itself, under their usual names. Test frameworks put fakes in place of
- * the global ones, and of those that `node:timers` exports; what waits for another thread must go on all
- * the same, and a session must not end because a test moves the clock.
+ * Node's real clock and timers, under their usual names. Test frameworks replace the global timers and the
+ * exports of `node:timers` with fakes. The library must not use those: a wait for another thread has to
+ * make progress, and a session must not expire because a test advances the clock.
  *
- * Callbacks run in the async context (AsyncLocalStorage) in which this module was loaded: a timer does not
- * keep the request in memory that happens to start it.
+ * Callbacks run in the async context (AsyncLocalStorage) in which this module was loaded, so a timer does
+ * not retain the context of the request that happened to start it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { performance as nodePerformance } from 'node:perf_hooks';
 import nodeTimers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 
-/** Their method may be a fake; that of their class is not. */
+/** Methods are taken from the prototypes, because fakes replace them only on the instances. */
 const schedulerMethods = Object.getPrototypeOf(scheduler) as typeof scheduler;
 const performanceMethods = Object.getPrototypeOf(nodePerformance) as typeof nodePerformance;
 
 export const performance = {
-  // Bun has it on the object alone, and must get as far as open(), which says what is wrong.
+  // Bun defines now() only on the instance. It must be able to reach open(), which reports a clear error.
   now: (performanceMethods.now ?? nodePerformance.now).bind(nodePerformance) as () => number,
   eventLoopUtilization: nodePerformance.eventLoopUtilization,
 };
 
 const hrtime = process.hrtime.bigint;
 
-/** On a clock that all threads of the process read alike; that of performance begins in each anew. */
+/** Returns milliseconds on a clock that all threads share. The origin of performance.now() is per thread. */
 export function monotonicMs(): number {
   return Number(hrtime()) / 1e6;
 }
@@ -38,7 +38,7 @@ type Callback = (nothing?: void) => void;
 
 const noop = (): void => {};
 
-/** Node counts what keeps the thread alive: a fake timer is not among that. */
+/** Detects fake timers: unlike real ones, they do not appear among Node's active resources. */
 function isFaked({ setTimeout, clearTimeout, setImmediate, clearImmediate }: typeof nodeTimers) {
   const counted = (): number =>
     process.getActiveResourcesInfo().filter((one) => /^(Timeout|Immediate)$/.test(one)).length;
@@ -53,7 +53,10 @@ function isFaked({ setTimeout, clearTimeout, setImmediate, clearImmediate }: typ
 
 type ScheduledTimer = Timer & { clear(): void };
 
-/** A timer made of the scheduler's promises, for a thread that had fakes when this module was loaded. */
+/**
+ * Implements a timer with `scheduler.wait()`. Used if the timers were already faked when this module
+ * loaded.
+ */
 function schedule(callback: Callback, ms: number, repeats: boolean): ScheduledTimer {
   let dueMs = performance.now() + ms;
   let waiting = new AbortController();
@@ -90,7 +93,7 @@ const scheduled = {
   setImmediate: (callback: Callback) => schedulerMethods.yield.call(scheduler).then(callback),
 };
 
-// A copy: what a fake replaces later are the properties of the module.
+// Copy the functions, because fakes that are installed later replace the properties of the module.
 const timers = {
   ...(isFaked(nodeTimers) ? scheduled : (nodeTimers as unknown as typeof scheduled)),
 };
@@ -99,7 +102,7 @@ export const { clearTimeout, clearTimeout: clearInterval } = timers;
 
 const ownContext = new AsyncResource('tangolog');
 
-/** Begins what outlasts its caller, in a context that belongs to no caller. */
+/** Runs `begin` in this module's own async context. Use it to start work that outlives its caller. */
 export function apart<T>(begin: () => T): T {
   return ownContext.runInAsyncScope(begin);
 }
@@ -116,10 +119,10 @@ export function setImmediate(callback: Callback): void {
   apart(() => timers.setImmediate(callback));
 }
 
-/** When turnMs() was first called in this turn of the event loop. */
+/** The time of the first call of turnMs() in the current event-loop tick. */
 let turnBeganMs: number | undefined;
 
-/** For how long this turn of the thread's event loop has lasted, from the first call in it. */
+/** Returns the milliseconds since the first call of this function in the current event-loop tick. */
 export function turnMs(): number {
   const now = performance.now();
   if (turnBeganMs === undefined) {
@@ -137,7 +140,7 @@ export function queueMicrotask(task: Callback): void {
   void settled.then(task);
 }
 
-/** Settles after `ms`, or as soon as the signal is raised. Keeps no thread alive. */
+/** Resolves after `ms`, or as soon as the signal is aborted. The timer does not keep the thread alive. */
 export function unheldDelay(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();

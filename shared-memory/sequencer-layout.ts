@@ -1,48 +1,49 @@
 /**
- * The sequencer's memory. It survives the death of every thread.
+ * The layout of the sequencer's memory. This state survives the death of any thread.
  *
  *    0 +---------------------------------------------------------------+
- *      | backpointers K · stream capacity · index capacity · grants    |  written once, when allocated
- *      | kept                                                          |
+ *      | backpointers K · stream capacity · index capacity ·           |  written once, when allocated
+ *      | length of the grant ring                                      |
  *   64 +---------------------------------------------------------------+
- *      | sealed epoch · required build · built epoch                   |  change with a projection
+ *      | sealed epoch · required build · built epoch                   |  change with the projection
  *  128 +---------------------------------------------------------------+
- *      | lock: incarnation of the thread inside, 0: free ·             |  one line: the thread inside
- *      | tail, the next position to be granted: its low 32 bits · how  |  changes both
- *      | many times TAIL_UNIT fits in it                               |
+ *      | lock: the holder's incarnation, or 0 if free ·                |  one cache line, because the
+ *      | tail, the next position to grant: its low 32 bits ·           |  lock holder writes both
+ *      | the tail divided by TAIL_UNIT                                 |
  *  256 +---------------------------------------------------------------+
- *      | decided mark (64 bit): no hole below it (the hole filler)     |
+ *      | decided mark (64 bit): there is no hole below it              |  the hole filler
  *  320 +---------------------------------------------------------------+
  *      | trim mark (64 bit): every position below it is trimmed ·      |
  *      | window mark (64 bit): positions below it are read from the    |
- *      | file · pause (64 bit): no grants until it is durable · what   |
- *      | readers need of the file (shared-file.ts)                     |
+ *      | file · pause (64 bit): no grants until it is durable ·        |
+ *      | the fields for reading the file (shared-file.ts)              |
  *  384 +---------------------------------------------------------------+
  *      | checkpoint position (64 bit): base of the last stream-state   |
- *      | checkpoint that was begun                                     |
+ *      | checkpoint that was started                                   |
  *  448 +---------------------------------------------------------------+
  *      | durable mark (64 bit): every position below it is on disk ·   |
  *      | grant limit (64 bit): no position at or above it is granted · |
- *      | refused: why none is, 0: they are · whether the log is on     |
- *      | disk · the journal's figures: 7 doubles                       |  the thread with the pen
+ *      | why grants are rejected, or 0 · whether the log is on disk ·  |
+ *      | the journal's statistics: 7 doubles                           |  the holder of the write lock
  *  528 +---------------------------------------------------------------+
- *      | the pen, and where the file ends (journal-lock.ts)             |
+ *      | the file's write lock, and its end (journal-lock.ts)          |
  *  640 +---------------------------------------------------------------+
  *      | history start (64 bit) · streams known                        |  under the lock
  *  704 +---------------------------------------------------------------+
- *      | stream index: a word a bucket, open addressing;               |  under the lock
- *      |   1 + record, believed only if the record names the bucket    |
+ *      | stream index: a hash table with open addressing; each bucket  |  under the lock
+ *      |   is one word that holds 1 + the number of a record           |
  *      +---------------------------------------------------------------+
  *      | stream records, in the order of their first use:              |  under the lock
  *      |   2 + K doubles, padded to a power of two: stream · bucket ·  |
- *      |   K positions, latest first (-1: none)                        |
+ *      |   K positions, latest first (-1 if absent)                    |
  *      +---------------------------------------------------------------+
- *      | grant ring: a word for each of the latest positions           |  written under the lock,
+ *      | grant ring: one word for each recent position                 |  written under the lock,
  *      |   (grant-ring.ts)                                             |  read by any thread
  *      +---------------------------------------------------------------+
  *
- * A bucket is taken iff 0 < its value <= streams known and record value - 1 names this bucket. So one
- * store to `streams known` empties the stream state, whatever an earlier build has left behind.
+ * A bucket is occupied only if its value is in [1, streams known] and the record that it refers to points
+ * back to the bucket. A single store to `streams known` therefore clears the stream state, regardless of
+ * what an earlier build left in the index.
  */
 import { LONG_BYTES, WORD_BYTES } from './words.ts';
 
@@ -54,7 +55,7 @@ export const SEALED_EPOCH = 64 / WORD_BYTES;
 export const REQUIRED_BUILD = 68 / WORD_BYTES;
 export const BUILT_EPOCH = 72 / WORD_BYTES;
 export const LOCK_OFFSET = 128;
-/** Two words, since a look at 64 bits costs several times as much. */
+/** The tail is split into two 32-bit words, because a 64-bit load is several times slower. */
 export const TAIL_LOW = 136 / WORD_BYTES;
 export const TAIL_UNITS = 140 / WORD_BYTES;
 export const TAIL_UNIT = 2 ** 30;
@@ -68,14 +69,14 @@ export const DURABLE_MARK = 448 / LONG_BYTES;
 export const GRANT_LIMIT = 456 / LONG_BYTES;
 export const REFUSED = 464 / WORD_BYTES;
 export const KEPT = 468 / WORD_BYTES;
-/** For people: journal-figures.ts. */
+/** Statistics for monitoring; see journal-figures.ts. */
 export const JOURNAL_FIGURES_OFFSET = 472;
 export const JOURNAL_PEN_OFFSET = 528;
 export const HISTORY_START = 640 / LONG_BYTES;
 export const STREAMS_KNOWN = 648 / WORD_BYTES;
 export const STREAM_INDEX_OFFSET = 704;
 
-/** Doubles of a stream record before its positions. */
+/** Indexes of the fields of a stream record, in doubles. */
 export const RECORD_STREAM = 0;
 export const RECORD_BUCKET = 1;
 export const RECORD_POSITIONS = 2;

@@ -1,4 +1,4 @@
-/** The memory of a sequencer: how large it is, and where its parts are. */
+/** Allocates the sequencer's memory and computes the offsets of its variable-sized parts. */
 import { assert } from './assert.ts';
 import * as layout from './sequencer-layout.ts';
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, LONG_BYTES, WORD_BYTES } from './words.ts';
@@ -7,10 +7,10 @@ import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, LONG_BYTES, WORD_BYTES } fro
 const LOAD_FACTOR = 0.75;
 
 interface SequencerSizes {
-  /** K, the backpointers of a stream and entry: a multiple of 4. */
+  /** K, the number of backpointers in each stream header. Must be a multiple of 4. */
   readonly backpointers: number;
   readonly streamsMax: number;
-  /** How many of the latest positions are known by their stream: a power of two. */
+  /** The length of the grant ring (grant-ring.ts). Must be a power of two. */
   readonly grantsKept?: number;
 }
 
@@ -18,7 +18,7 @@ export function allocateSequencer(sizes: SequencerSizes): SharedArrayBuffer {
   const { backpointers: k, streamsMax, grantsKept = 2 ** 16 } = sizes;
   assert(
     k >= layout.BACKPOINTERS_MIN && k <= layout.BACKPOINTERS_MAX && k % 4 === 0,
-    'K is a multiple of 4',
+    'the number of backpointers must be 4, 8, 12 or 16',
   );
   const indexCapacity = ceilPowerOfTwo(Math.max(2, Math.ceil(streamsMax / LOAD_FACTOR)));
   const { grantsOffset } = sequencerParts(indexCapacity, streamsMax, k);
@@ -31,7 +31,7 @@ export function allocateSequencer(sizes: SequencerSizes): SharedArrayBuffer {
   return buffer;
 }
 
-/** `recordShift` is log2 of a record's doubles: with K = 4 a record is a cache line. */
+/** `recordShift` is log2 of a stream record's size in doubles. With K = 4, a record fills one cache line. */
 export function sequencerParts(indexCapacity: number, streamsMax: number, backpointers: number) {
   const recordShift = Math.log2(ceilPowerOfTwo(layout.RECORD_POSITIONS + backpointers));
   const recordsOffset = alignUp(

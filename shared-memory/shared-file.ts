@@ -1,11 +1,11 @@
 /**
- * What every thread needs to read the store's file. All threads share the owner's descriptor, so reading
- * needs no permission that the process may have given up since it opened the store.
+ * The fields that a thread needs to read the store's file. All threads share the owner's file descriptor,
+ * so reading still works if the process has dropped privileges since it opened the store.
  *
  *    0 +---------------------------------------------------------------+
  *      | the last batch that may record a trim of a single position:   |  the journal
  *      |   its number (64 bit) · its first position (64 bit)           |
- *   16 | 1 + the descriptor, 0: closed · the store's id · segment bytes|  the owner
+ *   16 | 1 + descriptor, or 0 if closed · store id · segment bytes     |  the owner
  *      +---------------------------------------------------------------+
  */
 import { SHARED_FILE_OFFSET } from './sequencer-layout.ts';
@@ -18,25 +18,25 @@ export class SharedFile {
   readonly #longs: BigInt64Array;
   readonly #words: Uint32Array;
 
-  /** `buffer` is the sequencer's. */
+  /** `buffer` is the sequencer's buffer. */
   constructor(buffer: SharedArrayBuffer) {
     this.#longs = new BigInt64Array(buffer, SHARED_FILE_OFFSET, LONGS);
     this.#words = new Uint32Array(buffer, SHARED_FILE_OFFSET + LONGS * LONG_BYTES, WORDS);
   }
 
-  /** BEFORE another thread has the memory. */
+  /** Publishes the open file. Call it BEFORE the memory is shared with another thread. */
   open(descriptor: number, id: number, segmentBytes: number): void {
     this.#words[STORE_ID] = id;
     this.#words[SEGMENT_BYTES] = segmentBytes;
     Atomics.store(this.#words, DESCRIPTOR, descriptor + 1);
   }
 
-  /** BEFORE the descriptor is closed. */
+  /** Marks the file as closed. Call it BEFORE closing the descriptor. */
   close(): void {
     Atomics.store(this.#words, DESCRIPTOR, 0);
   }
 
-  /** -1 once the file is closed. */
+  /** Returns the file descriptor, or -1 if the file is closed. */
   descriptor(): number {
     return Atomics.load(this.#words, DESCRIPTOR) - 1;
   }
@@ -49,19 +49,21 @@ export class SharedFile {
     return this.#words[SEGMENT_BYTES];
   }
 
-  /** The durable batch with this number and first position may record trims of earlier positions. */
+  /**
+   * Records that the durable batch `number`, which starts at position `first`, may trim earlier positions.
+   */
   noteTrims(number: number, first: number): void {
     raiseLong(this.#longs, TRIMS_BATCH, number);
-    // LAST: a reader looks at the position first.
+    // Stored LAST, because readers load the position first.
     raiseLong(this.#longs, TRIMS_END, first);
   }
 
-  /** No later batch records the trim of a single position. */
+  /** Returns the number of the last batch that may record the trim of a single position. */
   trimsBatch(): number {
     return loadLong(this.#longs, TRIMS_BATCH);
   }
 
-  /** No batch records the trim of a single position at or above it. */
+  /** Returns a position at or above which no batch records the trim of a single position. */
   trimsEnd(): number {
     return loadLong(this.#longs, TRIMS_END);
   }

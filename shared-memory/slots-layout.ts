@@ -1,5 +1,6 @@
 /**
- * A storage unit's memory: one buffer, which grows at its end as more chunks are needed.
+ * The layout of a storage unit's memory. It is one buffer, which grows at its end as more chunks are
+ * needed.
  *
  *   byte
  *      0 +--------------------------------------------------------------+
@@ -22,8 +23,9 @@
  *        | chunks of entry bytes                                        |
  *        +--------------------------------------------------------------+
  *
- * A slot is one word and moves only along these arrows; the compareExchange that leaves UNWRITTEN
- * is the linearisation point of a write or a fill at this replica.
+ * The slots form a ring, and each pass of the addresses over the ring is a "lap". A slot is one word that
+ * changes only along the arrows below. The compareExchange that leaves UNWRITTEN is the linearization point
+ * of a write or a fill at this replica.
  *
  *            tryWrite                tryTrim
  *   UNWRITTEN ───────▶ reference ───────────▶ TRIMMED ──┐
@@ -44,37 +46,44 @@ export const TENANCY = 68 / WORD_BYTES;
 export const CLAIMANT = 72 / WORD_BYTES;
 export const LOST = 76 / WORD_BYTES;
 export const WATERMARK = 128 / LONG_BYTES;
-/** Raised BEFORE a claim, and never above the address limit: slots below it are free for this lap. */
+/**
+ * Raised BEFORE a slot is claimed. It never exceeds the address limit, so the slots below it are in this
+ * lap.
+ */
 export const CLAIM_LIMIT = 192 / LONG_BYTES;
 export const RECLAIMED_LIMIT = 256 / LONG_BYTES;
 export const RECLAIMS_OFFSET = 264;
 export const ALLOCATED_CHUNKS_OFFSET = 268;
 export const UNIT_HEADER_BYTES = 320;
 
-/** Words of a slot below FIRST_REFERENCE are states; all others are `byte offset >> REFERENCE_SHIFT`. */
+/**
+ * Slot values below FIRST_REFERENCE are states. Any other value is an entry's `offset >> REFERENCE_SHIFT`.
+ */
 export const SlotWord = { UNWRITTEN: 0, JUNK: 1, TRIMMED: 2 } as const;
 export const FIRST_REFERENCE = 8;
-/** Entries start on 8 bytes, so that 2 GiB of bytes fit a positive word with bits to spare. */
+/**
+ * Entries are aligned to 8 bytes, so a reference into a 2 GiB buffer easily fits in a positive 32-bit word.
+ */
 export const REFERENCE_SHIFT = 3;
 
-/** What a unit answers to a write, fill, trim or look at one address (protocol.md#write-once). */
+/** The result of a write, fill, trim or read of one address in a storage unit (protocol.md#write-once). */
 export const SlotOutcome = {
   OK: 0,
-  /** A value is there. CORFU's err_written. */
+  /** The address holds a value. This is CORFU's err_written. */
   WRITTEN: 1,
-  /** Junk is there. CORFU's err_deleted for a filled address. */
+  /** The address was filled with junk. This is CORFU's err_deleted for a filled address. */
   JUNK: 2,
-  /** Trimmed. CORFU's err_deleted for a deleted address. */
+  /** The address was trimmed. This is CORFU's err_deleted for a deleted address. */
   TRIMMED: 3,
-  /** Nothing is there yet. CORFU's err_unwritten. */
+  /** The address has not been written yet. This is CORFU's err_unwritten. */
   UNWRITTEN: 4,
-  /** The request's epoch is not above the sealed epoch. CORFU's err_sealed. */
+  /** The request's epoch is at or below the sealed epoch. This is CORFU's err_sealed. */
   SEALED: 5,
-  /** The address is further above the watermark than there are slots. */
+  /** The address has no slot yet, because its slot is still in use by the previous lap. */
   FULL: 6,
 } as const;
 export type SlotOutcome = (typeof SlotOutcome)[keyof typeof SlotOutcome];
 
-assert(SlotWord.UNWRITTEN === 0, 'a zero-filled buffer is a unit of unwritten slots');
-assert(UNIT_HEADER_BYTES % CACHE_LINE_BYTES === 0, 'the chunk table starts on a cache line');
-assert(UNIT_HEADER_BYTES >> REFERENCE_SHIFT >= FIRST_REFERENCE, 'no reference is a state word');
+assert(SlotWord.UNWRITTEN === 0, 'a zero-filled slot must be unwritten');
+assert(UNIT_HEADER_BYTES % CACHE_LINE_BYTES === 0, 'the chunk table must start on a cache line');
+assert(UNIT_HEADER_BYTES >> REFERENCE_SHIFT >= FIRST_REFERENCE, 'references must not collide with slot states');

@@ -1,25 +1,29 @@
 /**
- * Finds threads that stand still, by a word that they have to change. Looks are counted, not timed: a process
- * that was stopped as a whole has no stalls. Any number of threads may look, each with its own Stalls.
+ * Detects stalled threads by polling a heartbeat that each thread must keep changing. It counts polls
+ * instead of measuring time, so suspending the whole process causes no false alarms. Any number of threads
+ * may poll, each with its own Stalls instance.
  */
 import type { ThreadIndex, ThreadTable } from './thread-table.ts';
 import { hasBeaten, type ViewTable } from './view-table.ts';
 
 const SESSION_LOOK_MS_MAX = 50;
 const LOOKS_PER_SESSION = 20;
-/** Looks at an actor thread; more before its first beat, since a busy machine takes seconds to load it. */
+/**
+ * The number of polls that an actor thread may miss. More are allowed before its first heartbeat, because a
+ * busy machine can take seconds to start a thread.
+ */
 const MISSED_MAX = 6;
 const MISSED_AT_FIRST_MAX = 60;
 
 interface Seen {
   readonly incarnation: number;
   readonly beats: number;
-  /** Looks until it counts as stalled. */
+  /** The remaining polls until the thread counts as stalled. */
   left: number;
 }
 
 type Beats = (thread: ThreadIndex) => number;
-/** How many looks may find these beats again. `isFirst`: no others were seen of the thread. */
+/** Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the thread's first value. */
 type Patience = (beats: number, isFirst: boolean) => number;
 
 export class Stalls {
@@ -32,7 +36,10 @@ export class Stalls {
     this.#patience = patience;
   }
 
-  /** 'alive' since the last look, 'missed', or 'stalled', which is told once. */
+  /**
+   * Polls a thread. Returns 'alive' if its heartbeat has changed since the last poll, and otherwise
+   * 'missed'. Returns 'stalled' once, at the poll that reaches the limit.
+   */
   look(thread: ThreadIndex, incarnation: number): 'alive' | 'missed' | 'stalled' {
     const beats = this.#beatsOf(thread);
     const seen = this.#seen.get(thread);
@@ -42,14 +49,16 @@ export class Stalls {
     return 'alive';
   }
 
-  /** The beats at which the thread stands still; undefined: it does not. */
+  /** Returns the heartbeat value at which the thread has stalled, or undefined if it has not stalled. */
   stalledAt(thread: ThreadIndex, incarnation: number): number | undefined {
     const seen = this.#seen.get(thread);
     return seen?.incarnation === incarnation && seen.left <= 0 ? seen.beats : undefined;
   }
 }
 
-/** Each look rings the thread: one that sleeps beats when it wakes. */
+/**
+ * Creates a detector for actor threads. Each poll rings the doorbell, so a sleeping thread wakes and beats.
+ */
 export function actorStalls(threads: ThreadTable): Stalls {
   const beatsOf: Beats = (thread) => {
     const beats = threads.heartbeat(thread);
@@ -63,7 +72,7 @@ export function sessionLookMs(timeoutMs: number): number {
   return Math.min(SESSION_LOOK_MS_MAX, timeoutMs / LOOKS_PER_SESSION);
 }
 
-/** For a look every sessionLookMs(). A session that was never used does not stall. */
+/** Creates a detector for sessions, to be polled every sessionLookMs(). An unused session never stalls. */
 export function sessionStalls(views: ViewTable, timeoutMs: number): Stalls {
   const looks = Math.ceil(timeoutMs / sessionLookMs(timeoutMs));
   const patience: Patience = (beats) => (hasBeaten(beats) ? looks : Number.POSITIVE_INFINITY);

@@ -1,14 +1,15 @@
 /**
- * Stream headers: backpointers in a log entry (protocol.md#backpointers), (1 + K/2) words each.
+ * Stream headers hold the backpointers of a log entry (protocol.md#backpointers). Each is 1 + K/2 words.
  *
  *   word 0       stream id (31 bits) · format (1 bit): 0 relative, 1 absolute
  *   relative     K × 16 bits: distance back to each of the last K entries, latest first
  *   absolute     K/4 × 64 bits: position + 1, used when every earlier entry is too far for 16 bits
  *
- * Distances of one header strictly increase, so slot i is at least i + 1. That leaves two words
- * free for what the paper does not separate:
+ * The distances in a header strictly increase, so the distance in slot i is at least i + 1. That leaves two
+ * values free for cases that the Tango paper does not distinguish:
+ *
  *   0 (NONE)      there is no earlier entry
- *   1 (UNKNOWN)   in slots after the first: there is one, further back than 65,535
+ *   1 (UNKNOWN)   in slots after the first: there is an earlier entry, more than 65,535 positions back
  */
 import { highWord, joinWords } from './words.ts';
 
@@ -16,12 +17,14 @@ const DISTANCE_MAX = 0xffff;
 const NONE = 0;
 const UNKNOWN = 1;
 const ABSOLUTE_BIT = 1 << 31;
-/** Of the first word of a header: the rest of it is the format. */
+/** Selects the stream id from the first word of a header. The remaining bit is the format. */
 export const STREAM_MASK = 0x7fff_ffff;
 
 /**
- * Writes the header of `stream` for an entry at `position` to `words` at `at`, and makes that position the
- * latest one. The `k` values of `earlier` from `first` on are the stream's positions, latest first, or -1.
+ * Writes the header of `stream` for an entry at `position` to `words`, starting at index `at`.
+ *
+ * The `k` elements of `earlier` from index `first` hold the stream's previous positions, latest first (-1
+ * if absent). They are updated in place, so that `position` becomes the latest.
  */
 export function linkIntoStream(
   words: Int32Array,
@@ -57,9 +60,9 @@ export function streamOfHeader(words: Int32Array, at: number): number {
   return words[at] & STREAM_MASK;
 }
 
-/** What one header says; refilled by each decode(). */
+/** The decoded backpointers of one stream header. Each decode() overwrites them. */
 export class Backpointers {
-  /** Earlier positions of the stream, latest first; the first `count` are valid. */
+  /** Earlier positions of the stream, latest first. Only the first `count` are valid. */
   readonly positions: Float64Array;
   count = 0;
   /** True when the stream has no entry below the last of `positions`. */
@@ -70,8 +73,8 @@ export class Backpointers {
   }
 
   /**
-   * Reads the header at `at` of an entry at `position`. Survives garbage: a pointer that does not
-   * lead strictly down ends the list, marked incomplete, so no walk can loop.
+   * Decodes the header at index `at` of the entry at `position`. It tolerates garbage: a pointer that does
+   * not strictly decrease ends the list and marks it incomplete, so a walk along the stream cannot loop.
    */
   decode(words: Int32Array, at: number, position: number): void {
     this.count = 0;
@@ -86,7 +89,7 @@ export class Backpointers {
     for (let i = 0; i < this.positions.length; i++) {
       const distance = (words[at + (i >> 1)] >>> ((i & 1) * 16)) & DISTANCE_MAX;
       if (distance === NONE) return true;
-      // UNKNOWN is 1, which no slot but the first can hold as a distance.
+      // This also catches UNKNOWN (1), which is a valid distance only in the first slot.
       if (distance <= below || distance > position) return false;
       below = distance;
       this.positions[this.count++] = position - distance;

@@ -1,7 +1,7 @@
 /**
- * The entries of the range that is written, as its last replicas hold them, for a thread that reads many in
- * one flight. Memory is wiped or reclaimed only after every flight that began before (quiescence.ts), so one
- * look at the limits is enough, and nothing has to be confirmed afterwards.
+ * Reads many entries of the active range within one flight, from the last replica of each chain. Memory is
+ * wiped or reclaimed only after all earlier flights have ended (quiescence.ts). It is therefore enough to
+ * load the limits once per flight, and the reads need no confirmation.
  */
 import type { UnitMemory } from './unit-memory.ts';
 
@@ -10,9 +10,9 @@ export interface TailReplica {
   /** The same memory as `unit.bytes`. */
   bytes: Buffer;
   fields: DataView;
-  /** Address of its first position. */
+  /** The address of the replica's first position in the range. */
   readonly start: number;
-  /** Addresses in [lowest, end) are neither trimmed nor of the lap below. */
+  /** Addresses in [lowest, end) are not trimmed, and their slots belong to the current lap. */
   lowest: number;
   end: number;
 }
@@ -21,13 +21,13 @@ export class TailReplicas {
   readonly #from: number;
   readonly #replicas: readonly TailReplica[];
 
-  /** `from`: first position of the range. Positions go round the chains. */
+  /** `from` is the first position of the range. Positions are assigned to the replicas round robin. */
   constructor(from: number, replicas: readonly Pick<TailReplica, 'unit' | 'start'>[]) {
     this.#from = from;
     this.#replicas = replicas.map((one) => ({ ...one, ...viewsOf(one.unit), lowest: 0, end: 0 }));
   }
 
-  /** In flight, under a projection that was the latest one THEN. */
+  /** Loads the limits. Call it in a flight, after checking in that flight that the projection is current. */
   look(): void {
     for (const one of this.#replicas) {
       one.lowest = one.unit.slots.watermark();
@@ -35,7 +35,10 @@ export class TailReplicas {
     }
   }
 
-  /** In the same flight: the replica whose reader has located the entry; undefined: none has it yet. */
+  /**
+   * Locates the entry at `position`, and returns the replica whose reader now describes it. Returns
+   * undefined if the entry is not available. Call it in the same flight as look().
+   */
   find(position: number): TailReplica | undefined {
     const relative = position - this.#from;
     const count = this.#replicas.length;

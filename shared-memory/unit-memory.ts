@@ -1,4 +1,4 @@
-/** The memory of one storage unit: sizes, allocation, and the views on its parts. */
+/** The memory of one storage unit: its sizes, its allocation, and a thread's views of its parts. */
 import { assert } from './assert.ts';
 import { CHUNK_RECORD_BYTES, ChunkTable } from './chunk-table.ts';
 import { streamHeaderWords } from './entry-layout.ts';
@@ -18,20 +18,20 @@ import {
 import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from './words.ts';
 
 export const UNIT_BYTES_MIN = 64 * 1024;
-/** Byte offsets stay in 31 bits: no entry begins at the end. */
+/** The largest unit in which the byte offset of every entry fits in 31 bits. */
 export const UNIT_BYTES_MAX = 2 ** 31;
 const CHUNK_BYTES_USUAL = 256 * 1024;
 const CHUNKS_USUAL = 64;
 const BYTES_PER_SLOT = 64;
-/** Each thread keeps a few numbers for every chunk that a unit can grow to. */
+/** Limits the per-thread overhead: each thread stores a few numbers for every chunk that a unit can have. */
 const CHUNKS_MAX = 8192;
-/** A unit of at most this size is allocated whole. A larger one starts with this size, and grows. */
+/** A unit of at most this size is allocated in full. A larger unit starts at this size and grows. */
 const INITIAL_BYTES = 8 * 1024 * 1024;
-/** The smallest page that any system has. */
+/** The smallest page size of any supported system, in words. */
 const PAGE_WORDS = 4096 / WORD_BYTES;
 
 export interface UnitSizes {
-  /** Words of one stream header (entry-layout.ts). */
+  /** The size of one stream header in words (entry-layout.ts). */
   readonly streamHeaderWords: number;
   readonly slotCount: number;
   readonly chunkBytes: number;
@@ -45,19 +45,20 @@ export interface UnitSizes {
  */
 export function unitSizes(unitBytes: number, footprintMax: number, backpointers = 4): UnitSizes {
   const usual = Math.min(CHUNK_BYTES_USUAL, ceilPowerOfTwo(unitBytes / CHUNKS_USUAL));
-  // Smaller entries share a chunk, unless there are too few chunks then.
+  // Round up so that smaller entries can share a chunk, unless that would leave too few chunks.
   const roomy = ceilPowerOfTwo(footprintMax);
   const least = 2 * roomy > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : roomy;
   const chunkBytes = Math.max(least, usual);
   const slotCount = Math.max(64, ceilPowerOfTwo(unitBytes / BYTES_PER_SLOT) / 2);
   const chunkCount = chunksIn(unitBytes, slotCount, chunkBytes);
   const given = `unitBytes=${unitBytes}, chunkBytes=${chunkBytes}`;
-  assert(chunkCount >= 2, `two chunks fit a unit: ${given}`);
+  assert(chunkCount >= 2, `a unit must hold at least two chunks: ${given}`);
   return { slotCount, chunkBytes, chunkCount, streamHeaderWords: streamHeaderWords(backpointers) };
 }
 
 /**
- * The sizes of a unit with the same chunks as `sizes` and with `slotCount` slots that can grow to `bytesMax`.
+ * Returns the sizes of a unit that has `slotCount` slots, the chunk size of `sizes`, and can grow to
+ * `bytesMax`.
  */
 export function growableSizes(sizes: UnitSizes, slotCount: number, bytesMax: number): UnitSizes {
   const chunkCount = Math.min(CHUNKS_MAX, chunksIn(bytesMax, slotCount, sizes.chunkBytes));
@@ -77,14 +78,15 @@ function areaOffset(chunkCount: number, slotCount: number): number {
   return alignUp(slotsOffset(chunkCount) + slotCount * WORD_BYTES, CACHE_LINE_BYTES);
 }
 
-/** The size of the unit's buffer when it has `chunks` chunks; by default its maximum size. */
+/** Returns the size of the unit's buffer when it has `chunks` chunks. The default is its maximum size. */
 export function unitBytesFor(sizes: UnitSizes, chunks = sizes.chunkCount): number {
   return areaOffset(sizes.chunkCount, sizes.slotCount) + chunks * sizes.chunkBytes;
 }
 
 /**
- * A growable buffer only reserves addresses for its maximum size. A fixed buffer of that size would count as
- * memory in use, and Linux refuses to fork a process that has more of that than the machine.
+ * Allocates a unit's buffer. A large unit gets a growable buffer, which only reserves address space for its
+ * maximum size. A fixed buffer of that size would count as committed memory, and Linux does not fork a
+ * process that has committed more memory than the machine has.
  */
 export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
   const allocated = Math.min(sizes.chunkCount, Math.ceil(INITIAL_BYTES / sizes.chunkBytes));
@@ -100,9 +102,9 @@ export function allocateUnit(sizes: UnitSizes): SharedArrayBuffer {
 }
 
 /**
- * One thread's views on a unit. They have a fixed length, because views that track a growable buffer are
- * about twenty times slower. `words` and `bytes` are replaced when this thread leases or locates beyond their
- * end.
+ * One thread's views of a unit. The views have a fixed length, because views that track a growable buffer
+ * are about twenty times slower. `words` and `bytes` are replaced when this thread leases a chunk or
+ * locates an entry beyond their end.
  */
 export class UnitMemory {
   readonly slots: Slots;
@@ -131,7 +133,7 @@ export class UnitMemory {
     );
   }
 
-  /** Makes the views cover all allocated chunks. Returns whether they were shorter. */
+  /** Extends the views to cover all allocated chunks. Returns whether they were replaced. */
   readonly extendViews = (): boolean => {
     const length = this.chunks.chunkOffset(this.chunks.allocated());
     if (length <= this.bytes.length) return false;
@@ -140,27 +142,33 @@ export class UnitMemory {
     return true;
   };
 
-  /** Makes the system provide memory for the bytes [start, end) of a chunk. Other threads may write them. */
+  /**
+   * Pre-faults the pages for the bytes [start, end) of a chunk. It is safe while other threads write them.
+   */
   touch(chunk: number, start: number, end: number): void {
     this.extendViews();
     const offset = this.chunks.chunkOffset(chunk);
     const first = (offset + start) / WORD_BYTES;
     const last = (offset + Math.min(end, this.chunks.chunkBytes)) / WORD_BYTES;
-    // Not a load: a page that is read first is replaced when it is written, which interrupts all threads.
+    // Use a write, not a load. A page that is read first is remapped when written, which interrupts all
+    // threads.
     for (let i = first; i < last; i += PAGE_WORDS) Atomics.compareExchange(this.words, i, 0, 0);
   }
 
-  /** How often the memory was wiped: tells its tenants, the unit ids, apart. */
+  /** Returns how often the memory has been wiped. This distinguishes the units that have occupied it. */
   tenancy(): number {
     return Atomics.load(this.words, TENANCY);
   }
 
-  /** Incarnation of the thread that prepares this memory for a unit to come; 0: none. */
+  /** Returns the incarnation of the thread that is preparing this memory for a new unit, or 0. */
   claimant(): number {
     return Atomics.load(this.words, CLAIMANT);
   }
 
-  /** Claims the memory if `expected` holds it: 0, or a claimant that is dead. Each claim ends in a wipe. */
+  /**
+   * Claims the memory if its claimant is `expected`, which must be 0 or a dead thread. Returns whether it
+   * succeeded. The new claimant must wipe the memory before using it.
+   */
   claim(expected: number, incarnation: number): boolean {
     return Atomics.compareExchange(this.words, CLAIMANT, expected, incarnation) === expected;
   }
@@ -169,7 +177,7 @@ export class UnitMemory {
     Atomics.compareExchange(this.words, CLAIMANT, incarnation, 0);
   }
 
-  /** Whether what is here is gone or cannot be trusted: no unit is revived on it, only wiped. */
+  /** Returns true if the contents are lost or unreliable. The unit cannot be revived, only wiped. */
   lost(): boolean {
     return Atomics.load(this.words, LOST) !== 0;
   }
@@ -179,11 +187,11 @@ export class UnitMemory {
   }
 
   /**
-   * Begins a tenancy: an empty unit whose addresses start at `watermark`, sealed up to `epoch`.
-   * Returns the tenancy. Only the claimant, under the conditions of Slots.wipe.
+   * Resets the memory to an empty unit whose addresses start at `watermark` and that is sealed up to
+   * `epoch`. Returns the new tenancy. Only the claimant may call it, under the conditions of Slots.wipe().
    */
   wipe(watermark: number, epoch: number): number {
-    // FIRST: a thread that still expects the previous tenant can tell.
+    // Incremented FIRST, so that a reader of the previous unit can detect the wipe.
     const tenancy = Atomics.add(this.words, TENANCY, 1) + 1;
     this.slots.seal(epoch);
     this.slots.wipe(watermark);

@@ -1,15 +1,16 @@
 /**
- * What became of commit records, for threads that have not played what decides them. A verdict follows from
- * the log alone: every thread finds the same, and a lost one is worked out again.
+ * A shared cache of verdicts, that is, of whether commit records committed or aborted. It serves threads
+ * that have not played the entries that decide a commit. A verdict follows from the log alone, so all
+ * threads compute the same result, and a missing verdict can be recomputed.
  *
- *   slot of an entry (position mod SLOTS):  position + 1 (43 bits) · committed: a bit a record (10 bits)
+ *   slot of an entry (position mod SLOTS):  position + 1 (43 bits) · one bit per record (10 bits)
  *
- * One word, and a safe integer: a reader has both or neither.
+ * A slot is one 64-bit word that holds a safe integer, so a reader always sees the two parts together.
  */
 import { LONG_BYTES, loadLong, storeLong } from './words.ts';
 
 const SLOTS = 2 ** 16;
-/** Of an entry, the first ones: the others have no verdicts here. */
+/** Only this many leading records of an entry have their verdicts cached. */
 const RECORDS = 10;
 const RECORDS_FACTOR = 2 ** RECORDS;
 const POSITIONS_MAX = 2 ** 43;
@@ -18,7 +19,7 @@ export function allocateVerdicts(): SharedArrayBuffer {
   return new SharedArrayBuffer(SLOTS * LONG_BYTES);
 }
 
-/** An empty buffer keeps nothing. */
+/** A view of the cache. With an empty buffer, nothing is cached. */
 export class VerdictCache {
   readonly #longs: BigInt64Array;
 
@@ -26,7 +27,9 @@ export class VerdictCache {
     this.#longs = new BigInt64Array(buffer);
   }
 
-  /** Whether record `index` of the entry at `position` has committed; undefined: not known here. */
+  /**
+   * Returns whether record `index` of the entry at `position` committed, or undefined if it is not cached.
+   */
   get(position: number, index: number): boolean | undefined {
     if (index >= RECORDS || this.#longs.length === 0) return undefined;
     const slot = loadLong(this.#longs, position % this.#longs.length);
@@ -34,11 +37,12 @@ export class VerdictCache {
     return ((slot % RECORDS_FACTOR) & (1 << index)) !== 0;
   }
 
-  /** What became of all records of an entry. A newer entry keeps its slot. */
+  /** Stores the verdicts of all records of an entry, unless a newer entry occupies the slot. */
   put(position: number, committed: readonly boolean[]): void {
     if (position >= POSITIONS_MAX || this.#longs.length === 0) return;
     const at = position % this.#longs.length;
-    // No compareExchange: of two entries that threads put at once, one is lost, and worked out again.
+    // No compareExchange is needed. If two threads race, one entry's verdicts are lost and later
+    // recomputed.
     if (Math.floor(loadLong(this.#longs, at) / RECORDS_FACTOR) >= position + 1) return;
     let bits = 0;
     const count = Math.min(committed.length, RECORDS);

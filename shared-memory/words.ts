@@ -1,15 +1,15 @@
 /**
- * Sizes and the 64-bit words. Positions are safe integers (below 2^53) in JavaScript and signed
- * 64-bit words in shared memory; a BigInt never leaves this folder.
+ * Size constants and helpers for 32-bit words and 64-bit words ("longs"). Positions are safe integers
+ * (below 2^53) in JavaScript and signed 64-bit words in shared memory. BigInts never leave this folder.
  */
 export const WORD_BYTES = 4;
 export const LONG_BYTES = 8;
-/** Words that different threads write are this far apart. */
+/** Words that different threads write are placed this far apart, to avoid false sharing. */
 export const CACHE_LINE_BYTES = 64;
-/** What the high word of a safe integer counts. */
+/** The weight of the high word of a safe integer. */
 export const TWO_TO_32 = 0x1_0000_0000;
 
-/** Sequentially consistent, as storeLong. */
+/** Loads a 64-bit word as a number. Like storeLong(), it is sequentially consistent. */
 export function loadLong(longs: BigInt64Array, index: number): number {
   return Number(Atomics.load(longs, index));
 }
@@ -18,7 +18,7 @@ export function storeLong(longs: BigInt64Array, index: number, value: number): v
   Atomics.store(longs, index, BigInt(value));
 }
 
-/** Raises a word that many threads may raise; never lowers it. */
+/** Atomically sets a 64-bit word to the maximum of its current value and `value`. */
 export function raiseLong(longs: BigInt64Array, index: number, value: number): void {
   const wanted = BigInt(value);
   for (;;) {
@@ -27,7 +27,7 @@ export function raiseLong(longs: BigInt64Array, index: number, value: number): v
   }
 }
 
-/** As raiseLong, for a 32-bit word. */
+/** Like raiseLong(), for a 32-bit word. */
 export function raiseWord(words: Int32Array, index: number, value: number): void {
   for (;;) {
     const seen = Atomics.load(words, index);
@@ -35,19 +35,20 @@ export function raiseWord(words: Int32Array, index: number, value: number): void
   }
 }
 
-/** Low 32 bits of a safe integer, as a signed word. */
+/** Returns the low 32 bits of a safe integer, as a signed word. */
 export function lowWord(value: number): number {
   return value | 0;
 }
 
-/** High 21 bits of a non-negative safe integer. */
+/** Returns the high 21 bits of a non-negative safe integer. */
 export function highWord(value: number): number {
   return value < TWO_TO_32 ? 0 : Math.floor(value / TWO_TO_32) | 0;
 }
 
 /**
- * The safe integer of two words written by lowWord and highWord. A product would be a floating-point number
- * even where it is small, and objects that have either of the two in a field are converted at each look.
+ * Combines the results of lowWord() and highWord(). It avoids the multiplication for small values, because
+ * V8 would represent the product as a double, and objects whose field mixes doubles and small integers are
+ * converted on each access.
  */
 export function joinWords(low: number, high: number): number {
   return high === 0 ? low >>> 0 : high * TWO_TO_32 + (low >>> 0);

@@ -1,15 +1,16 @@
 /**
- * A sequence of write-once registers, each holding a short text: the memory of the layout store. The text is
- * staged in bytes of its own; one compareExchange both decides the winner and publishes.
+ * An array of write-once registers that each hold a short string. This is the memory of the layout store. A
+ * writer first copies its string into bytes that it has allocated. A single compareExchange then both
+ * decides the winner and publishes the string.
  *
  *    0 +---------------------------------------------------------------+
- *      | registers · bytes in the area                                 |  written once by allocateRegisters
+ *      | number of registers · bytes in the area                       |  written once by allocateRegisters
  *   64 +---------------------------------------------------------------+
- *      | bytes taken (a proposer that dies leaves them taken)          |
+ *      | bytes allocated (not reclaimed if the writer dies)            |
  *  128 +---------------------------------------------------------------+
  *      | highest register written (a hint; never too high)             |
  *  192 +---------------------------------------------------------------+
- *      | register 0, 1, ...: 0 absent, else 1 + byte offset in the area|
+ *      | registers: 0 if unwritten, else 1 + byte offset in the area   |
  *      +---------------------------------------------------------------+
  *      | area: length word, UTF-8 bytes, padding to a word             |
  *      +---------------------------------------------------------------+
@@ -20,7 +21,7 @@ export const BYTES_TAKEN_OFFSET = CACHE_LINE_BYTES;
 export const HIGHEST_OFFSET = 2 * CACHE_LINE_BYTES;
 const REGISTERS_OFFSET = 3 * CACHE_LINE_BYTES;
 
-/** Indexes of words. */
+/** Indexes into the word array. */
 const REGISTER_COUNT = 0;
 const AREA_BYTES = 1;
 const BYTES_TAKEN = BYTES_TAKEN_OFFSET / WORD_BYTES;
@@ -51,30 +52,30 @@ export class WriteOnceRegisters {
     this.#areaOffset = REGISTERS_OFFSET + this.count * WORD_BYTES;
   }
 
-  /** Of the area: texts take them for good. */
+  /** The unallocated bytes of the area. Allocated bytes are never freed. */
   get bytesLeft(): number {
     return this.areaBytes - Atomics.load(this.#words, BYTES_TAKEN);
   }
 
-  /** Whether a register is written; cheaper than reading it. */
+  /** Returns whether a register is written. This is cheaper than read(). */
   has(index: number): boolean {
     return this.#load(index) !== 0;
   }
 
-  /** The text of a register, or undefined while it is absent. */
+  /** Returns the string in a register, or undefined if the register is unwritten. */
   read(index: number): string | undefined {
     const word = this.#load(index);
     if (word === 0) return undefined;
     const start = this.#areaOffset + word - 1;
     const length = this.#words[start / WORD_BYTES];
-    // Decoders refuse shared bytes; slice makes them private.
+    // TextDecoder rejects shared memory, so slice() makes a private copy.
     const text = this.#bytes.slice(start + WORD_BYTES, start + WORD_BYTES + length);
     return new TextDecoder().decode(text);
   }
 
   /**
-   * Writes an absent register. 'written': this call won; 'present': another text is there and stays;
-   * 'full': no bytes or no such register are left, nothing was written.
+   * Tries to write a register. Returns 'written' if this call won, 'present' if the register already has a
+   * value, and 'full' if the index is out of range or the area has too little space.
    */
   write(index: number, text: string): 'written' | 'present' | 'full' {
     if (index < 0 || index >= this.count) return 'full';
@@ -85,14 +86,14 @@ export class WriteOnceRegisters {
     const start = this.#areaOffset + taken;
     this.#words[start / WORD_BYTES] = encoded.length;
     this.#bytes.set(encoded, start + WORD_BYTES);
-    // Linearisation point. Publishes the staged text; pairs with #load().
+    // The linearization point of the write. Publishes the string; pairs with #load().
     const before = Atomics.compareExchange(this.#words, FIRST_REGISTER + index, 0, taken + 1);
     if (before !== 0) return 'present';
     raiseWord(this.#words, HIGHEST, index);
     return 'written';
   }
 
-  /** Takes bytes of the area for good; -1 if there are not enough left. */
+  /** Permanently allocates `size` bytes of the area. Returns their offset, or -1 if too few are left. */
   #takeBytes(size: number): number {
     for (;;) {
       const taken = Atomics.load(this.#words, BYTES_TAKEN);
@@ -102,7 +103,7 @@ export class WriteOnceRegisters {
     }
   }
 
-  /** 0: the register is absent, or there is no such register. */
+  /** Returns the register's word, or 0 if the register is unwritten or out of range. */
   #load(index: number): number {
     if (index < 0 || index >= this.count) return 0;
     // Pairs with the compareExchange in write().
@@ -110,16 +111,16 @@ export class WriteOnceRegisters {
   }
 
   /**
-   * Highest register that any thread has acted on; a writer that died may have left one above it. One load
-   * tells a caller whether what it knows is still the latest.
+   * Returns the highest register that any thread has acted on, so a caller can check with one load whether
+   * it is up to date. A writer that died may have left a written register above it.
    */
   highestHint(): number {
     return Atomics.load(this.#words, HIGHEST);
   }
 
   /**
-   * The highest written register of a gapless sequence, from the hint up. Raises the hint: no thread acts on
-   * a register that a load of the hint does not show.
+   * Returns the highest written register, assuming that there are no gaps. It also raises the hint, so that
+   * no thread acts on a register above the hint.
    */
   highest(): number {
     let index = this.highestHint();
