@@ -13,13 +13,13 @@ import { type ActorId, Message, MessageType } from './message.ts';
 /** A ring for nine messages without extra words. */
 const SIZES: GridSizes = { actorThreads: 1, threads: 3, ringWords: 64 };
 const FITS = 8;
-/** Thread 0 hosts ANNE and ADAM, thread 1 BERTA, thread 2 CLARA; ABSENT lives nowhere. */
+/** Thread 0 hosts ANNE and ADAM, thread 1 BERTA, and thread 2 CLARA. No thread hosts ABSENT. */
 const [ANNE, ADAM, BERTA, CLARA, ABSENT]: ActorId[] = [100, 101, 110, 120, 130];
 const TIMER = 7;
 
 const actorHost = suite('actor host');
 
-/** Notes what it gets. */
+/** Records the messages and timers that it receives. */
 class Recorder implements Actor {
   readonly role = 'recorder';
   readonly values: number[] = [];
@@ -59,7 +59,7 @@ function send(context: ActorContext, to: ActorId, value: number, extraCount = 0)
   context.send(message);
 }
 
-/** Threads, grid and hosts of one log, all on this thread. */
+/** The thread table, mailboxes and hosts of one log, all running on the test's thread. */
 class Bench {
   readonly threads = new ThreadTable(allocateThreadTable(SIZES.threads));
   readonly grid: MailboxGrid;
@@ -70,7 +70,7 @@ class Bench {
     this.grid = new MailboxGrid(new SharedArrayBuffer(gridBytesFor(sizes)), sizes);
   }
 
-  /** The host of a thread that comes to life now. */
+  /** Claims a thread index, and creates the host for it. */
   host(thread: number, adopt?: (id: ActorId) => Actor | undefined): ActorHost {
     assert.is(this.threads.claim(thread, thread + 1), thread);
     return new ActorHost({
@@ -87,7 +87,7 @@ class Bench {
   }
 }
 
-/** Takes turns until no actor has anything to do. */
+/** Polls the hosts until no actor has any work. */
 function settle(...hosts: ActorHost[]): void {
   for (let turns = 0; hosts.some((host) => host.turn()); turns++) {
     assert.ok(turns < 10_000, 'the hosts come to rest');
@@ -108,7 +108,7 @@ interface Pair {
   readonly atBerta: Recorder;
 }
 
-/** Threads 0 and 1 with one recorder each; both know of each other. */
+/** Creates the connected threads 0 and 1, each with one recorder. */
 function pair(ringWords = SIZES.ringWords): Pair {
   const bench = new Bench(ringWords);
   const [first, second] = [bench.host(0), bench.host(1)];
@@ -127,7 +127,7 @@ actorHost('starts an actor when it is added, and hosts an id once', () => {
   assert.throws(() => first.add(ANNE, new Recorder()), /hosted once/);
 });
 
-actorHost('carries messages to another thread in order, and names the sender', () => {
+actorHost('delivers messages to another thread in order, with their sender', () => {
   const { first, second, anne, atBerta } = pair();
   for (const value of [1, 2, 3]) send(anne, BERTA, value);
   settle(first, second);
@@ -137,7 +137,7 @@ actorHost('carries messages to another thread in order, and names the sender', (
   assert.is(atBerta.instances.size, 1, 'one instance serves all');
 });
 
-actorHost('shows what was sent with the next flush or turn, and rings the receiver', () => {
+actorHost('publishes sent messages on the next flush or poll, and wakes the receiver', () => {
   const { bench, first, second, anne, atBerta } = pair();
   const heard = bench.threads.prepareToSleep(1);
   send(anne, BERTA, 1);
@@ -150,7 +150,7 @@ actorHost('shows what was sent with the next flush or turn, and rings the receiv
   assert.equal(atBerta.values, [1]);
 });
 
-actorHost('answers a request with the turn that received it', () => {
+actorHost('replies to a request in the poll that received it', () => {
   const { first, second, anne, atAnne } = pair();
   second.add(BERTA + 1, new Doubler());
   for (const value of upTo(40)) send(anne, BERTA + 1, value);
@@ -161,7 +161,7 @@ actorHost('answers a request with the turn that received it', () => {
   );
 });
 
-actorHost('carries messages between actors of one thread', () => {
+actorHost('delivers messages between actors of one thread', () => {
   const { first, anne, atAnne } = pair();
   first.add(ADAM, new Doubler());
   for (const value of upTo(1000)) send(anne, ADAM, value);
@@ -173,7 +173,7 @@ actorHost('carries messages between actors of one thread', () => {
   assert.ok(atAnne.senders.every((sender) => sender === ADAM));
 });
 
-actorHost('keeps what finds a mailbox full, and delivers it later in order', () => {
+actorHost('queues messages while a mailbox is full, and delivers them later in order', () => {
   const { first, second, anne, atBerta } = pair();
   const count = 10 * FITS;
   for (const value of upTo(count)) send(anne, BERTA, value);
@@ -188,7 +188,7 @@ actorHost('keeps what finds a mailbox full, and delivers it later in order', () 
 });
 
 actorHost(
-  'keeps one request to reclaim for a full mailbox, and takes a new one after it has left',
+  'queues only one reclaim request for a full mailbox, and accepts another once it is sent',
   () => {
     const { first, second, anne, atBerta } = pair();
     const ask = (): void => {
@@ -213,7 +213,7 @@ actorHost('keeps messages of different sizes in order when the small ones would 
   assert.equal(atBerta.values, upTo(60));
 });
 
-actorHost('lets messages to an absent actor vanish', () => {
+actorHost('drops messages to an absent actor', () => {
   const { first, anne } = pair();
   send(anne, CLARA, 1);
   send(anne, ABSENT, 1);
@@ -222,7 +222,7 @@ actorHost('lets messages to an absent actor vanish', () => {
   assert.is(first.untilTimer(), Number.POSITIVE_INFINITY);
 });
 
-actorHost('lets messages to the dead vanish, also those that waited for room', () => {
+actorHost('drops messages to a dead thread, including queued ones', () => {
   const { bench, first, anne, atBerta } = pair();
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   bench.threads.markExited(1, bench.threads.incarnation(1));
@@ -234,7 +234,7 @@ actorHost('lets messages to the dead vanish, also those that waited for room', (
   assert.equal(atBerta.values, []);
 });
 
-actorHost('reaches a thread that came after it, and is reached by it', () => {
+actorHost('exchanges messages with a thread that joined later', () => {
   const { bench, first, second, anne, atAnne } = pair();
   const third = bench.host(2);
   const atClara = new Recorder();
@@ -247,7 +247,7 @@ actorHost('reaches a thread that came after it, and is reached by it', () => {
   assert.equal(atAnne.values, [6]);
 });
 
-actorHost('tells of threads that come or go, once a change', () => {
+actorHost('reports each change of membership once', () => {
   const { bench, first } = pair();
   const before = bench.membershipCalls;
   first.turn();
@@ -258,7 +258,7 @@ actorHost('tells of threads that come or go, once a change', () => {
   assert.is(bench.membershipCalls, before + 1);
 });
 
-actorHost('keeps what waits for room when a third thread comes or goes', () => {
+actorHost('retains queued messages when a third thread joins or leaves', () => {
   const { bench, first, second, anne, atBerta } = pair();
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   const third = bench.host(2);
@@ -269,24 +269,24 @@ actorHost('keeps what waits for room when a third thread comes or goes', () => {
   assert.is(third.received, 0);
 });
 
-actorHost('gives the next tenant of an index nothing that waited for the one before', () => {
+actorHost('does not deliver queued messages to the next thread at the same index', () => {
   const { bench, first, anne } = pair();
   for (const value of upTo(3 * FITS)) send(anne, BERTA, value);
   first.turn();
   bench.threads.release(1);
-  // The sender does not get a turn between the two.
+  // The sender does not poll between the exit and the start of the successor.
   const successor = bench.host(1);
   const atSuccessor = new Recorder();
   successor.add(BERTA, atSuccessor);
   settle(first, successor);
-  // What was already published in the ring is told apart by the numbers of the requests.
+  // Messages that were already published still arrive; their request numbers identify them.
   assert.equal(atSuccessor.values, upTo(FITS));
   send(anne, BERTA, 99);
   settle(first, successor);
   assert.equal(atSuccessor.values, [...upTo(FITS), 99]);
 });
 
-actorHost('fires a timer once, in a turn after it is due', () => {
+actorHost('fires a timer once, in a poll after it is due', () => {
   const { first, anne, atAnne } = pair();
   anne.after(0, TIMER);
   assert.equal(atAnne.timers, [], 'not within the call');
@@ -318,9 +318,9 @@ actorHost('gives each actor its own timers, in the order they are due', () => {
   assert.equal(atAdam.timers, [3]);
 });
 
-actorHost('shows what a long batch sends before the batch ends', () => {
+actorHost('publishes the replies to a long batch before the batch ends', () => {
   const { bench, first, second, anne, atAnne } = pair(1024);
-  /** For each message: whether replies to earlier ones could be seen at that time. */
+  /** For each message, whether the replies to earlier messages were already visible. */
   const shown: boolean[] = [];
   class Watched extends Doubler {
     override receive(message: Message, context: ActorContext): void {
@@ -342,7 +342,7 @@ actorHost('shows what a long batch sends before the batch ends', () => {
   );
 });
 
-actorHost('is in flight from the first message of a turn on, whatever happens in it', () => {
+actorHost('is in flight from the first message of a poll until its end', () => {
   const { bench, first, second, berta } = pair();
   assert.not(inFlight(bench.threads, 0));
   const flights: boolean[] = [];
@@ -368,7 +368,7 @@ actorHost('is in flight from the first message of a turn on, whatever happens in
   assert.not(inFlight(bench.threads, 0));
 });
 
-actorHost('adopts the actor of a message that has come to live here, once', () => {
+actorHost('creates an actor once, when its first message arrives', () => {
   const bench = new Bench();
   const adopted: ActorId[] = [];
   const recorder = new Recorder();

@@ -227,7 +227,10 @@ export class ActorHost {
       if (peer.reclaims.has(message.to)) return;
       peer.reclaims.add(message.to);
     }
-    assert(this.#spilled < SPILL_MESSAGES_MAX, 'the backlog of unsent messages must stay within its limit');
+    assert(
+      this.#spilled < SPILL_MESSAGES_MAX,
+      'the backlog of unsent messages must stay within its limit',
+    );
     peer.spill.push(encoded(message));
     this.#spilled++;
   }

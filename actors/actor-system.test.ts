@@ -31,9 +31,9 @@ class Bench {
   readonly memory: LogMemory;
   readonly behaviours: readonly Behaviour[];
   readonly exits: Exit[] = [];
-  /** Waited for before an index gets its next tenant; undefined: no thread is replaced. */
+  /** Awaited before a thread is replaced. If undefined, threads are not replaced. */
   vacated: ((thread: number, closing: AbortSignal) => Promise<void>) | undefined;
-  /** The system has no room for a thread. */
+  /** If true, starting a thread fails. */
   isFull = false;
   readonly replies: Message[] = [];
   #system: ActorSystem | undefined;
@@ -66,7 +66,7 @@ class Bench {
         entry,
         extra: {
           behaviours,
-          // What cannot be cloned makes `new Worker` throw, as a lack of threads does.
+          // A value that cannot be cloned makes `new Worker` throw, just as running out of threads does.
           get refused() {
             return isFull() ? () => {} : undefined;
           },
@@ -107,7 +107,7 @@ class Bench {
     this.#host.turn();
   }
 
-  /** Turns as a client until `holds()`. */
+  /** Polls the client's mailboxes until `holds()` returns true. */
   async until(what: string, holds: () => boolean): Promise<void> {
     await until(what, () => {
       this.#host?.turn();
@@ -141,7 +141,7 @@ async function failed(promise: Promise<unknown>): Promise<TangoError> {
   return thrown as TangoError;
 }
 
-/** Workers this process still has. */
+/** Returns the number of workers that keep this process alive. */
 function workers(): number {
   return process.getActiveResourcesInfo().filter((one) => one === 'Worker').length;
 }
@@ -150,26 +150,29 @@ actorSystem.after.each(async () => {
   for (const one of benches.splice(0)) await one.close();
 });
 
-actorSystem('starts every actor thread, and each serves, and holds no process', async () => {
-  const one = bench('serve', 'serve', 'serve');
-  await one.start();
-  assert.is(workers(), 0, 'no worker is referenced');
-  for (const thread of [0, 1, 2]) assert.is(one.state(thread), ThreadState.ALIVE);
-  one.ask(0, 5);
-  one.ask(1, 6);
-  await one.until('two replies', () => one.replies.length === 2);
-  assert.equal(
-    one.replies.map(({ from }) => from).toSorted(),
-    [unitActor(0), unitActor(1)].toSorted(),
-  );
-  const stats = await one.system.stats();
-  assert.equal(
-    stats.map(({ received }) => received),
-    [0, 1, 1],
-  );
-  for (const { busyMs } of stats) assert.ok(busyMs >= 0);
-  assert.is(one.exits.length, 0);
-});
+actorSystem(
+  'starts actor threads that serve requests and do not keep the process alive',
+  async () => {
+    const one = bench('serve', 'serve', 'serve');
+    await one.start();
+    assert.is(workers(), 0, 'no worker is referenced');
+    for (const thread of [0, 1, 2]) assert.is(one.state(thread), ThreadState.ALIVE);
+    one.ask(0, 5);
+    one.ask(1, 6);
+    await one.until('two replies', () => one.replies.length === 2);
+    assert.equal(
+      one.replies.map(({ from }) => from).toSorted(),
+      [unitActor(0), unitActor(1)].toSorted(),
+    );
+    const stats = await one.system.stats();
+    assert.equal(
+      stats.map(({ received }) => received),
+      [0, 1, 1],
+    );
+    for (const { busyMs } of stats) assert.ok(busyMs >= 0);
+    assert.is(one.exits.length, 0);
+  },
+);
 
 inLongRun(actorSystem)('marks threads exited when it closes, and may be closed again', async () => {
   const one = bench('serve', 'serve');
@@ -182,42 +185,45 @@ inLongRun(actorSystem)('marks threads exited when it closes, and may be closed a
   await within(DEADLINE_MS, 'a terminate after the close', system.terminate());
 });
 
-actorSystem('notices a killed thread: tells, marks, retires, and does not replace it', async () => {
-  const one = bench('serve', 'serve', 'serve');
-  const system = await one.start();
-  const incarnation = one.memory.threads.incarnation(2);
-  const { chunks } = one.memory.unit(1);
-  const free = chunks.freeCount();
-  const held = chunks.lease(incarnation, 64);
-  const others = chunks.lease(one.memory.threads.incarnation(1), 64, held + 1);
-  const version = one.memory.threads.membershipVersion();
-  const pending = system.stats();
-  await within(DEADLINE_MS, 'the kill', system.kill(2));
-  const told = await within(DEADLINE_MS, 'figures asked for before the kill', pending);
-  assert.ok(told.length >= 2, 'the living tell theirs all the same');
-  assert.is(one.state(2), ThreadState.EXITED);
-  assert.not(inFlight(one.memory.threads, 2));
-  assert.is(one.state(1), ThreadState.ALIVE);
-  assert.ok(one.memory.threads.membershipVersion() > version);
-  assert.is(one.exits.length, 1);
-  const [{ thread, error }] = one.exits;
-  assert.is(thread, 2);
-  assert.is(error.code, 'ERR_ACTOR_EXITED');
-  assert.match(error.message, 'tangolog actors 2');
-  assert.is(chunks.freeCount(), free - 1, 'only what the dead held is free again');
-  assert.is.not(held, others);
-  one.ask(0, 1);
-  await one.until('a reply of the living', () => one.replies.length === 1);
-  one.ask(1, 1);
-  const stats = await within(DEADLINE_MS, 'figures of the living', system.stats());
-  assert.is(stats.length, 2, 'the dead tells nothing');
-  await within(DEADLINE_MS, 'a second kill', system.kill(2));
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  assert.is(one.state(2), ThreadState.EXITED, 'it was not said that it may be replaced');
-});
+actorSystem(
+  'reports a killed thread, marks it exited, retires its chunks and does not replace it',
+  async () => {
+    const one = bench('serve', 'serve', 'serve');
+    const system = await one.start();
+    const incarnation = one.memory.threads.incarnation(2);
+    const { chunks } = one.memory.unit(1);
+    const free = chunks.freeCount();
+    const held = chunks.lease(incarnation, 64);
+    const others = chunks.lease(one.memory.threads.incarnation(1), 64, held + 1);
+    const version = one.memory.threads.membershipVersion();
+    const pending = system.stats();
+    await within(DEADLINE_MS, 'the kill', system.kill(2));
+    const told = await within(DEADLINE_MS, 'figures asked for before the kill', pending);
+    assert.ok(told.length >= 2, 'the living tell theirs all the same');
+    assert.is(one.state(2), ThreadState.EXITED);
+    assert.not(inFlight(one.memory.threads, 2));
+    assert.is(one.state(1), ThreadState.ALIVE);
+    assert.ok(one.memory.threads.membershipVersion() > version);
+    assert.is(one.exits.length, 1);
+    const [{ thread, error }] = one.exits;
+    assert.is(thread, 2);
+    assert.is(error.code, 'ERR_ACTOR_EXITED');
+    assert.match(error.message, 'tangolog actors 2');
+    assert.is(chunks.freeCount(), free - 1, 'only what the dead held is free again');
+    assert.is.not(held, others);
+    one.ask(0, 1);
+    await one.until('a reply from the surviving thread', () => one.replies.length === 1);
+    one.ask(1, 1);
+    const stats = await within(DEADLINE_MS, 'figures of the living', system.stats());
+    assert.is(stats.length, 2, 'the dead tells nothing');
+    await within(DEADLINE_MS, 'a second kill', system.kill(2));
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    assert.is(one.state(2), ThreadState.EXITED, 'it was not said that it may be replaced');
+  },
+);
 
 inLongRun(actorSystem)(
-  'replaces a thread that has exited, under a new incarnation, and it serves',
+  'replaces an exited thread with a working one under a new incarnation',
   async () => {
     const one = bench('serve', 'serve', 'serve');
     one.vacated = async () => {};
@@ -241,7 +247,7 @@ inLongRun(actorSystem)(
   },
 );
 
-inLongRun(actorSystem)('tries again where the system has no room for a thread', async () => {
+inLongRun(actorSystem)('retries when the system cannot start a thread', async () => {
   const one = bench('serve', 'serve', 'serve');
   let asked = 0;
   one.vacated = async () => void asked++;
@@ -256,7 +262,7 @@ inLongRun(actorSystem)('tries again where the system has no room for a thread', 
   await one.until('a reply of the successor', () => one.replies.length === 1);
 });
 
-actorSystem('a deferred thread that cannot be started needs no killing', async () => {
+actorSystem('ignores a kill of a deferred thread that could not be started', async () => {
   const one = bench('serve', 'serve', 'serve');
   one.isFull = true;
   const system = await one.start(TEST_THREAD, false);
@@ -264,7 +270,7 @@ actorSystem('a deferred thread that cannot be started needs no killing', async (
   assert.equal(one.exits, []);
 });
 
-actorSystem('a start that fails ends although an exit waits to be followed up', async () => {
+actorSystem('rejects a failed start even while a replacement is pending', async () => {
   const one = bench('serve', 'exit', 'serve');
   one.vacated = (_thread, closing) =>
     new Promise((resolve) => closing.addEventListener('abort', () => resolve()));
@@ -296,7 +302,7 @@ actorSystem('gives the index to a successor only once it is vacated', async () =
 });
 
 inLongRun(actorSystem)(
-  'starts anew again and again what dies before it is ready, and can be closed',
+  'keeps restarting a thread that dies before it is ready, and can still be closed',
   async () => {
     const one = bench('serve', 'serve', 'exit-later');
     one.vacated = async () => {};
@@ -326,7 +332,7 @@ inLongRun(actorSystem)('replaces no thread once it is closing', async () => {
   for (const thread of [0, 1]) assert.is(one.state(thread), ThreadState.EXITED);
 });
 
-actorSystem('notices a thread that fails on its own, with what it threw', async () => {
+actorSystem('reports a thread that crashes, with its error', async () => {
   const one = bench('serve', 'fail', 'serve');
   await one.start();
   one.ask(0, 1);
@@ -337,11 +343,11 @@ actorSystem('notices a thread that fails on its own, with what it threw', async 
   assert.match((error.cause as Error).message, 'broken by a message');
   assert.is(one.state(1), ThreadState.EXITED);
   one.ask(1, 1);
-  await one.until('a reply of the living', () => one.replies.length === 1);
+  await one.until('a reply from the surviving thread', () => one.replies.length === 1);
 });
 
 inLongRun(actorSystem)(
-  'a thread that works without a rest shows that it lives, however long its turns',
+  'a continuously busy thread sends heartbeats, however long its work takes',
   async () => {
     const one = bench('serve', 'labour', 'serve');
     await one.start();
@@ -372,7 +378,7 @@ actorSystem('leaves nothing behind when a thread throws at its start', async () 
   assert.is(workers(), before);
 });
 
-actorSystem('leaves nothing behind when a thread ends at its start', async () => {
+actorSystem('leaves nothing behind when a thread exits at its start', async () => {
   const one = bench('exit', 'serve');
   const error = await failed(one.start());
   assert.is(error.code, 'ERR_ACTOR_EXITED');
@@ -383,18 +389,21 @@ actorSystem('leaves nothing behind when a thread ends at its start', async () =>
 actorSystem('fails to start with an entry that does not exist', async () => {
   const one = bench('serve');
   const error = await failed(one.start(new URL('./no-such-worker.js', import.meta.url)));
-  // A worker's file is missing where an application has bundled the others.
+  // The entry file is missing if an application has bundled the package.
   assert.is(error.code, 'ERR_UNSUPPORTED');
   assert.is.not(one.state(0), ThreadState.ALIVE);
 });
 
-inLongRun(actorSystem)('stops what it has started while a start is torn down at once', async () => {
-  for (let round = 0; round < 5; round++) {
-    const one = bench('serve', 'serve');
-    const system = await one.start();
-    await within(DEADLINE_MS, 'a terminate', system.terminate());
-    for (const thread of [0, 1]) assert.is(one.state(thread), ThreadState.EXITED);
-  }
-});
+inLongRun(actorSystem)(
+  'stops the threads that it has started when it is shut down immediately',
+  async () => {
+    for (let round = 0; round < 5; round++) {
+      const one = bench('serve', 'serve');
+      const system = await one.start();
+      await within(DEADLINE_MS, 'a terminate', system.terminate());
+      for (const thread of [0, 1]) assert.is(one.state(thread), ThreadState.EXITED);
+    }
+  },
+);
 
 actorSystem.run();

@@ -1,4 +1,4 @@
-/** Actors of storage units that come, go and come back: whose reclaiming counts. */
+/** Tests which thread may reclaim a storage unit when its actor moves between threads. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../shared-memory/flight.ts';
@@ -37,12 +37,12 @@ class Serving {
     this.#fly(() => this.#actor.receive(message, SILENT));
   }
 
-  /** The wait is over. */
+  /** Fires the timer that completes the reclaim. */
   finish(): void {
     this.#fly(() => this.#actor.onTimer?.(1, SILENT));
   }
 
-  /** Once, when the thread has looked at `what` of the slots or chunks next: others go on. */
+  /** Runs `meanwhile` once, after the thread's next call of the method `what`. */
   after(what: 'watermark' | 'reclaim', meanwhile: () => void): void {
     const { slots, chunks } = this.memory.unit(UNIT);
     const target = (what === 'watermark' ? slots : chunks) as unknown as Record<
@@ -77,7 +77,7 @@ function bench() {
   const { slots } = memory.unit(UNIT);
   for (let address = 0; address < WRITTEN; address++) slots.tryJunk(address);
   slots.raiseWatermark(WRITTEN);
-  /** The projection without the unit. */
+  /** Installs a projection without the unit. */
   const eject = (): void => {
     const extents = [{ chain: [0], start: 0 }];
     memory.layoutStore.propose({ ...first, epoch: 2, ranges: [{ from: 0, extents }] });
@@ -85,7 +85,7 @@ function bench() {
   return { buffers, memory, slots, move, eject };
 }
 
-adoption('a unit at home reclaims what is trimmed', () => {
+adoption('a unit reclaims trimmed entries on its host thread', () => {
   const { buffers, slots } = bench();
   const ada = new Serving(buffers, ADA);
   ada.nudge();
@@ -93,7 +93,7 @@ adoption('a unit at home reclaims what is trimmed', () => {
   assert.is(slots.addressLimit(), slots.count + WRITTEN);
 });
 
-adoption('one that has left and come back begins anew: others have flown meanwhile', () => {
+adoption('a unit that moved away and back restarts its wait for flights', () => {
   const { buffers, memory, slots, move } = bench();
   memory.threads.claim(OWNER, OWNER + 1);
   const owner = new Flight(memory.threads, OWNER);
@@ -104,7 +104,7 @@ adoption('one that has left and come back begins anew: others have flown meanwhi
   bob.nudge();
   owner.leave();
   const acknowledged: number[] = [];
-  // Bob stands still in the middle of it, and Ada serves the unit again.
+  // Bob pauses in the middle of it, and the unit moves back to Ada.
   bob.after('watermark', () => {
     move(ADA);
     ada.finish();
@@ -138,15 +138,18 @@ for (const what of ['watermark', 'reclaim'] as const) {
   });
 }
 
-adoption('a unit that no projection names reclaims nothing: its memory may be wiped', () => {
-  const { buffers, slots, eject } = bench();
-  const ada = new Serving(buffers, ADA);
-  ada.nudge();
-  eject();
-  ada.finish();
-  ada.nudge();
-  ada.finish();
-  assert.is(slots.addressLimit(), slots.count);
-});
+adoption(
+  'a unit that is in no projection reclaims nothing, because its memory may be wiped',
+  () => {
+    const { buffers, slots, eject } = bench();
+    const ada = new Serving(buffers, ADA);
+    ada.nudge();
+    eject();
+    ada.finish();
+    ada.nudge();
+    ada.finish();
+    assert.is(slots.addressLimit(), slots.count);
+  },
+);
 
 adoption.run();

@@ -82,7 +82,7 @@ control.after.each(() => {
   for (const line of lines.splice(0)) line.close();
 });
 
-control('hands arguments there and values back', async () => {
+control('passes arguments and returns results', async () => {
   const { calls } = connect();
   assert.is(await calls.add(2, 3), 5);
   assert.is(await calls.later('abc'), 'ABC');
@@ -98,13 +98,13 @@ control('hands arguments there and values back', async () => {
   );
 });
 
-control('is no thenable: a promise may be resolved with it', async () => {
+control('is not a thenable, so a promise can resolve to it', async () => {
   const { calls } = connect();
   const same = await within(DEADLINE_MS, 'the proxy itself', Promise.resolve(calls));
   assert.is(await same.add(1, 1), 2);
 });
 
-control('keeps class, code and fields of an error', async () => {
+control('preserves the class, code and fields of an error', async () => {
   const { calls } = connect();
   const error = await errorOf(calls.tango());
   assert.is(error.code, 'ERR_TRIMMED');
@@ -125,7 +125,7 @@ control('keeps class, code and fields of an error', async () => {
   assert.match((nested.cause as Error).message, 'sealed');
 });
 
-control('wraps what is thrown there and is no TangoError', async () => {
+control('wraps a remote error that is not a TangoError', async () => {
   const { calls } = connect();
   const range = await errorOf(calls.plain());
   assert.match(range.message, 'too far');
@@ -142,7 +142,7 @@ control('rejects instead of hanging when something cannot be cloned', async () =
   assert.is(await calls.add(1, 2), 3, 'the line still works');
 });
 
-control('refuses a call that is not offered', async () => {
+control('rejects a call of an unknown method', async () => {
   const { calls } = connect();
   const wrong = calls as unknown as { missing(): Promise<void> };
   const error = await errorOf(wrong.missing());
@@ -150,7 +150,7 @@ control('refuses a call that is not offered', async () => {
   assert.match(error.message, 'name=missing');
 });
 
-control('rejects calls under way, and later ones, once the thread has exited', async () => {
+control('rejects pending and later calls once the thread has exited', async () => {
   const line = connect();
   const pending = [line.calls.never(), line.calls.never()];
   setTimeout(line.exit, 1);
@@ -177,7 +177,7 @@ control('rejects calls to a worker that is terminated', async () => {
   port1.close();
 });
 
-control('holds the process only while a call is under way', async () => {
+control('keeps the process alive only while a call is pending', async () => {
   const ports = () =>
     process.getActiveResourcesInfo().filter((one) => one === 'MessagePort').length;
   const before = ports();
@@ -196,7 +196,7 @@ control('holds the process only while a call is under way', async () => {
   exposed.port1.close();
 });
 
-control('keeps nothing of the calls that have ended', async () => {
+control('does not retain the results of completed calls', async () => {
   const { calls } = connect();
   setFlagsFromString('--expose-gc');
   const gc = runInNewContext('gc') as () => void;
@@ -211,7 +211,7 @@ control('keeps nothing of the calls that have ended', async () => {
   const before = heap();
   await run(2000);
   const grown = heap() - before;
-  // Each result is some 2 KB: kept ones would be 4 MB and more.
+  // Each result is about 2 KB, so retaining them would use at least 4 MB.
   assert.ok(grown < 1_500_000, `the heap grew by ${grown} bytes`);
 });
 

@@ -36,7 +36,10 @@ export function exposeControl<T extends object>(methods: T, port: MessagePort): 
     try {
       const method = (methods as Record<string, Method>)[name];
       if (typeof method !== 'function') {
-        throw new TangoError('ERR_UNSUPPORTED', `the control port has no such method: name=${name}`);
+        throw new TangoError(
+          'ERR_UNSUPPORTED',
+          `the control port has no such method: name=${name}`,
+        );
       }
       return { value: await method.apply(methods, args) };
     } catch (error) {

@@ -22,7 +22,7 @@ function storeOn(buffer: SharedArrayBuffer): LayoutStore {
   return new LayoutStore(new WriteOnceRegisters(buffer));
 }
 
-/** A projection of `epoch` that `units` tells apart from others of that epoch. */
+/** Returns a projection for `epoch`. `units` distinguishes it from other proposals for that epoch. */
 function projectionOf(epoch: number, units = 1): Projection {
   return { ...firstProjection(units, 1, SEQUENCER), epoch };
 }
@@ -56,7 +56,7 @@ layoutStore('keeps the first projection of an epoch', () => {
   assert.equal(store.latest(), projectionOf(1, 1));
 });
 
-layoutStore('tells the projection of the highest epoch', () => {
+layoutStore('returns the projection of the highest epoch', () => {
   const buffer = freshBuffer();
   for (let epoch = 1; epoch < REGISTERS; epoch++) {
     storeOn(buffer).propose(projectionOf(epoch));
@@ -79,20 +79,20 @@ layoutStore('has a last epoch', () => {
   assert.is(store.latest()?.epoch, REGISTERS - 1);
 });
 
-layoutStore('writes no projection that is not well formed', () => {
+layoutStore('rejects a malformed projection', () => {
   const store = storeOn(freshBuffer());
   assert.throws(() => store.propose(projectionOf(0)), /positive integer/);
   assert.throws(() => store.propose({ ...projectionOf(1), ranges: [] }), /start at position 0/);
   assert.is(store.latest(), undefined);
 });
 
-layoutStore('notices a projection that was scribbled over', () => {
+layoutStore('detects a corrupted projection', () => {
   const registers = new WriteOnceRegisters(freshBuffer());
   registers.write(1, JSON.stringify({ ...projectionOf(1), ranges: [] }));
   assert.throws(() => new LayoutStore(registers).read(1), /start at position 0/);
 });
 
-layoutStore('has room for thousands of epochs in the memory of a log', () => {
+layoutStore('has capacity for thousands of epochs in the memory of a log', () => {
   const store = storeOn(allocateLayoutStore());
   for (let epoch = 1; epoch <= 3000; epoch++) {
     assert.is(store.propose(projectionOf(epoch, 4)), 'written');
@@ -100,7 +100,7 @@ layoutStore('has room for thousands of epochs in the memory of a log', () => {
   assert.is(store.latest()?.epoch, 3000);
 });
 
-layoutStore('says when few epochs, or little room, are left', () => {
+layoutStore('reports when few epochs or bytes are left', () => {
   const epochs = storeOn(allocateRegisters(128, 1 << 20));
   for (let epoch = 1; epoch <= 127; epoch++) {
     assert.is(epochs.isNearlyFull(), epoch > 127, `before epoch ${epoch}`);

@@ -33,7 +33,7 @@ localSocket.after.each(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-localSocket('has an address of its own each time, and a secret', () => {
+localSocket('creates a unique address and a secret each time', () => {
   const addresses = Array.from({ length: 100 }, newAddress);
   assert.is(new Set(addresses.map(({ path }) => path)).size, 100);
   assert.is(new Set(addresses.map(({ secret }) => secret)).size, 100);
@@ -59,7 +59,7 @@ localSocket('has paths that fit where sockets are files', () => {
       process.env.TMPDIR = folder;
       for (const platform of ['darwin', 'freebsd'] as const) {
         const { path } = newAddress(platform);
-        // With the number that the monitor's has.
+        // Allow for the numeric suffix of the monitor's path.
         assert.ok(path.length + 11 <= 103, path);
         assert.ok(path.startsWith(folder.length < 60 ? folder : '/tmp/'), path);
       }
@@ -95,7 +95,7 @@ localSocket('removes the files of processes that are gone, and nothing else', as
   }
 });
 
-localSocket('says what the system refuses', async () => {
+localSocket('reports why listening failed', async () => {
   const refused = async (path: string): Promise<unknown> =>
     listen(createServer(), path).then(
       () => undefined,
@@ -107,7 +107,7 @@ localSocket('says what the system refuses', async () => {
   assert.match((error as TangoError).message, '/no/such/folder/socket');
 });
 
-localSocket('reads one line, in whatever pieces it comes, and nothing after it', async () => {
+localSocket('reads exactly one line, however it is fragmented', async () => {
   for (const pieces of [['hello\n'], ['he', 'llo', '\n'], ['hello\nand', ' more\nlines\n']]) {
     const { speaker, listener } = await pair();
     const lines: string[] = [];
@@ -124,7 +124,7 @@ localSocket('reads one line, in whatever pieces it comes, and nothing after it',
   }
 });
 
-localSocket('reads an empty line, and none from a peer that ends before it', async () => {
+localSocket('reads an empty line, and no line from a peer that disconnects first', async () => {
   const { speaker, listener } = await pair();
   const lines: string[] = [];
   readLine(listener, (line) => lines.push(line));
@@ -139,7 +139,7 @@ localSocket('reads an empty line, and none from a peer that ends before it', asy
   assert.equal(lines, ['']);
 });
 
-localSocket('cuts off a peer that never ends its line', async () => {
+localSocket('disconnects a peer that never ends its line', async () => {
   const { speaker, listener } = await pair();
   const lines: string[] = [];
   readLine(listener, (line) => lines.push(line));

@@ -55,7 +55,7 @@ function extraOf(message: Message): number[] {
   return [...message.extra.subarray(0, message.extraCount)];
 }
 
-/** A message in which something of an earlier one is left. */
+/** Returns a message that still contains the fields of an earlier one. */
 function usedMessage(): Message {
   return messageOf(
     {
@@ -87,7 +87,7 @@ codec('decodes what was encoded, whatever was in the message before', () => {
   );
 });
 
-codec('uses messageWords words, the first of which says so, and no other', () => {
+codec('writes exactly messageWords() words, starting with the length', () => {
   fc.assert(
     fc.property(anyFields, fc.array(anyWord, { maxLength: 9 }), (fields, extra) => {
       const message = messageOf(fields, extra);
@@ -129,7 +129,7 @@ codec('keeps every bit of the positions around 2^31, 2^32 and 2^53', () => {
   }
 });
 
-codec('refuses a record whose length no message has', () => {
+codec('rejects a record with an invalid length', () => {
   const words = new Int32Array(2 * MESSAGE_WORDS_MAX);
   for (const length of [-1, 0, MESSAGE_HEADER_WORDS - 1, MESSAGE_WORDS_MAX + 1, 2 ** 31 - 1]) {
     words[0] = length;
@@ -137,7 +137,7 @@ codec('refuses a record whose length no message has', () => {
   }
 });
 
-codec('makes a reply that goes back to the requester under the same number', () => {
+codec('addresses a reply to the requester, with the same operation number', () => {
   const request = messageOf(
     { type: 16, from: 9, to: 5, operation: 77, epoch: 3, position: 12, outcome: 4, value: 8 },
     [1, 2],

@@ -42,7 +42,7 @@ function extent(chain: UnitId[], start = 0): Extent {
   return { chain, start };
 }
 
-/** Written limits by unit; a unit that is not named cannot be read. */
+/** Returns the written limits by unit. A unit that is not listed is unreadable. */
 function limits(written: Record<UnitId, number>): WrittenLimitOf {
   return (unit) => written[unit] ?? 0;
 }
@@ -87,7 +87,7 @@ nextProjection('replaces the unit of the papers: F6 fails at 50K, F8 comes', () 
   assert.is(rebuildOf(whole), undefined);
 });
 
-nextProjection('splits where a round begins, above all that the affected extents hold', () => {
+nextProjection('splits at a row boundary above everything that the affected extents hold', () => {
   const splitOf = (lost: UnitId, written: Record<UnitId, number>): number => {
     const { ranges } = lose(BEFORE, [lost], [8], { ...AT_50K, ...written }).projection;
     return ranges[ranges.length - 1].from;
@@ -104,7 +104,7 @@ nextProjection('splits where a round begins, above all that the affected extents
   assert.is(splitOf(6, { 4: 5 * K + 9, 5: 5 * K + 9 }), 50 * K, 'the other extent goes on');
 });
 
-nextProjection('asks no unit whose mapping stays', () => {
+nextProjection('does not query units whose mapping is unchanged', () => {
   const asked = new Set<UnitId>();
   const writtenLimitOf = (unit: UnitId): number => {
     asked.add(unit);
@@ -143,7 +143,7 @@ nextProjection('shortens a chain without a spare, and fills it when one is free'
   assert.is(refilled(BEFORE, { ...refill, spares: [9] }), undefined, 'no chain is short');
 });
 
-nextProjection('hands spares out in order, to the shortest chain first', () => {
+nextProjection('assigns spares in order, to the shortest chain first', () => {
   const current = projectionOf({
     from: 0,
     extents: [extent([0, 1, 2]), extent([3, 4, 5]), extent([6, 7, 8]), extent([9, 10])],
@@ -190,7 +190,7 @@ nextProjection('keeps positions without any replica as lost', () => {
   assert.equal(later?.projection.ranges, projection.ranges);
 });
 
-nextProjection('takes a spare out again that dies before its rebuild', () => {
+nextProjection('removes a spare that dies before its rebuild', () => {
   const split = lose(BEFORE, [6], [8], AT_50K).projection;
   assert.equal(lose(split, [8], []).projection.ranges, lose(BEFORE, [6], []).projection.ranges);
 
@@ -201,7 +201,7 @@ nextProjection('takes a spare out again that dies before its rebuild', () => {
   ]);
 });
 
-nextProjection('keeps what a dead source leaves to its rebuilt successor', () => {
+nextProjection('keeps the data of a dead source in its rebuilt successor', () => {
   const split = lose(BEFORE, [6], [8], AT_50K).projection;
   const { projection } = lose(split, [7], [9], { ...AT_50K, 7: 6 * K, 8: 6 * K });
   assert.equal(projection.ranges.slice(1), [
@@ -213,7 +213,7 @@ nextProjection('keeps what a dead source leaves to its rebuilt successor', () =>
   assert.equal(rebuildOf(projection), rebuild);
 });
 
-nextProjection('owes several rebuilds in log order, then in chain order', () => {
+nextProjection('orders pending rebuilds by range, then by chain', () => {
   let current = projectionOf({ from: 0, extents: [extent([0, 1, 2]), extent([3, 4, 5])] });
   current = lose(current, [0, 1, 4], [6, 7, 8], { 2: 10, 3: 10 }, 3).projection;
   current = grown(current, [], 31);
@@ -233,7 +233,7 @@ nextProjection('owes several rebuilds in log order, then in chain order', () => 
   ]);
 });
 
-nextProjection('owes the rows of a range that ended before the loss', () => {
+nextProjection('rebuilds the rows of a range that ended before the loss', () => {
   const current = grown(firstProjection(2, 2, SEQUENCER), [[2, 3]], 100);
   const { projection } = lose(current, [0], [4], { 0: 110, 1: 110 });
   assert.equal(projection.ranges, [
@@ -247,7 +247,7 @@ nextProjection('owes the rows of a range that ended before the loss', () => {
   assert.equal(rebuildOf(joined(projection, first)), second);
 });
 
-nextProjection('owes no rows at addresses that the unit uses already', () => {
+nextProjection('does not rebuild rows at addresses that the unit already uses', () => {
   const rangesWith = (used: UnitId): Range[] => [
     { from: 0, to: 10, extents: [extent([used])] },
     { from: 10, to: 20, extents: [extent([0])] },
@@ -270,10 +270,10 @@ nextProjection('merges neighbours of the same mapping only', () => {
   assert.is(followedBy(10, extent([0], 5), extent([1], 5), extent([2], 5)), 2, 'more extents');
 });
 
-nextProjection('refuses a rebuild of another projection', () => {
+nextProjection('rejects a rebuild from another projection', () => {
   const { projection } = lose(BEFORE, [6], [8], AT_50K);
   const rebuild = rebuildOf(projection) as Rebuild;
-  const stale = /a rebuild is of this projection/;
+  const stale = /must belong to this projection/;
   assert.throws(() => joined(BEFORE, rebuild), stale);
   assert.throws(() => joined(joined(projection, rebuild), rebuild), stale);
   for (const change of [{ range: 9 }, { extent: 0 }, { from: 1 }, { to: 1 }, { source: 4 }]) {
@@ -304,8 +304,8 @@ nextProjection('gives no new position to an extent without a replica', () => {
   ]);
 });
 
-nextProjection('adds no unit that serves already, and no range below the active one', () => {
-  const serves = /serves nothing yet/;
+nextProjection('rejects adding a unit that is in use, or a range below the active one', () => {
+  const serves = /must not already be in the projection/;
   const writtenLimitOf = limits(AT_50K);
   assert.throws(() => lose(BEFORE, [6], [0], AT_50K), serves);
   assert.throws(() => lose(BEFORE, [6], [6], AT_50K), serves);
@@ -313,10 +313,10 @@ nextProjection('adds no unit that serves already, and no range below the active 
   assert.throws(() => refilled(short, { spares: [7], replicas: 2, writtenLimitOf }), serves);
   assert.throws(() => grown(BEFORE, [[8, 3]], 60 * K), serves);
   assert.throws(() => grown(BEFORE, [[8, 8]], 60 * K), /one place of a range/);
-  assert.throws(() => grown(BEFORE, [[8, 9]], 40 * K - 1), /or replaces it/);
+  assert.throws(() => grown(BEFORE, [[8, 9]], 40 * K - 1), /below the active range/);
 });
 
-nextProjection('names a sequencer, and says since when', () => {
+nextProjection('records a new sequencer and its first epoch', () => {
   const named = withSequencer(cloned(cloned(BEFORE)), 2);
   assert.equal(named, { ...BEFORE, epoch: 3, sequencer: 2, sequencerSince: 3 });
   const without = withSequencer(cloned(named), NO_SEQUENCER);
@@ -342,8 +342,8 @@ nextProjection('forgets the ranges of a trimmed prefix', () => {
 });
 
 /**
- * A log whose units are maps from addresses to positions. It goes from projection to projection,
- * and after each step checks what the step may not break.
+ * A model of a log whose units are maps from addresses to positions. It applies projection changes, and
+ * checks the invariants after each.
  */
 class ModelLog {
   current: Projection;
@@ -390,7 +390,7 @@ class ModelLog {
       for (const { chain } of extents) this.hasLost ||= chain.length === 0;
     }
     for (const position of this.#complete) {
-      // What the units held is unknown: a guess may fall below these positions.
+      // The contents of unreadable units are unknown, so the estimated tail may be below these positions.
       const gone = this.map.chainOf(position).every((unit) => lost.has(unit));
       if (gone && !isReadable) this.#complete.delete(position);
     }
@@ -419,7 +419,7 @@ class ModelLog {
     this.#install(projection);
   }
 
-  /** Does the first rebuild that is owed; false if there is none. */
+  /** Performs the first pending rebuild. Returns false if there is none. */
   rebuild(): boolean {
     const rebuild = rebuildOf(this.current);
     if (rebuild === undefined) return false;
@@ -442,7 +442,7 @@ class ModelLog {
     this.#step(forgotten(this.current, position), [], (chain) => chain);
   }
 
-  /** Addresses stay; chains keep what survives, in order, and get added units at their end. */
+  /** Checks that addresses are unchanged, and that chains keep their order and grow only at the end. */
   #step(
     projection: Projection,
     added: readonly UnitId[],
@@ -483,7 +483,7 @@ class ModelLog {
     this.#checkTail();
   }
 
-  /** What was complete is complete, or said to be lost. */
+  /** Checks that a complete position is still complete, or is marked as lost. */
   #checkComplete(position: number): void {
     const chain = this.map.chainOf(position);
     const address = this.map.addressOf(position);
@@ -526,7 +526,7 @@ class ModelLog {
 
 const KINDS = ['write', 'lose', 'rebuild', 'refill', 'grow', 'forget'] as const;
 
-/** What a step does, and three numbers that decide how. */
+/** The kind of a step, and three random numbers that parameterize it. */
 interface Step {
   readonly kind: (typeof KINDS)[number];
   readonly a: number;
@@ -581,7 +581,7 @@ const anyLog = fc.record({
   steps: fc.array(anyStep, { minLength: 4, maxLength: 30 }),
 });
 
-/** Rebuilds all that is owed; a rebuild adds one unit to one chain, so there is an end. */
+/** Performs all pending rebuilds. This terminates, because each adds one unit to one chain. */
 function rebuildAll(log: ModelLog): number {
   let rebuilds = 0;
   while (log.rebuild()) assert.ok(++rebuilds < 1000, 'rebuilds come to an end');
@@ -616,7 +616,7 @@ nextProjection('is one range again when all lost units are rebuilt', () => {
       for (const step of steps) {
         writeSome(log, step);
         const { chain } = log.map.active.extents[step.b % chains];
-        // Only a unit that another replica of every position stands in for.
+        // Lose a unit only if each of its positions has another replica.
         const lost = new Set([chain[step.a % chain.length]]);
         const isAlone = log.current.ranges.some(({ extents }) =>
           extents.some((other) => other.chain.every((unit) => lost.has(unit))),

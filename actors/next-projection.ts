@@ -158,7 +158,10 @@ function activeOf(ranges: readonly Range[]): Range {
 
 function checkFresh(current: Projection, units: readonly UnitId[]): void {
   const serving = new Set(new ProjectionMap(current).units());
-  assert(!units.some((unit) => serving.has(unit)), 'an added unit must not already be in the projection');
+  assert(
+    !units.some((unit) => serving.has(unit)),
+    'an added unit must not already be in the projection',
+  );
 }
 
 /** Adds spares to the affected extents only. `ranges` are the ranges of `current` without the lost units. */

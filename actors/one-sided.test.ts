@@ -39,7 +39,7 @@ function serve(steps: OneSided, to: number, type: number, position = 0): Message
   return reply;
 }
 
-oneSided('takes the step of the very unit that is asked', () => {
+oneSided('executes a request on the addressed unit', () => {
   const { memory, steps } = fresh();
   assert.is(serve(steps, unitActor(1), MessageType.UNIT_FILL, 5).outcome, OK);
   const looks = [0, 1, 2].map((unit) => memory.unit(unit).slots.look(5));
@@ -50,7 +50,7 @@ oneSided('takes the step of the very unit that is asked', () => {
   assert.is(serve(steps, spare, MessageType.UNIT_FILL, 1).outcome, WRITTEN, 'of any generation');
 });
 
-oneSided('takes the sequencer’s step, whichever sequencer is named', () => {
+oneSided('executes a sequencer request, whichever sequencer id it is addressed to', () => {
   const { memory, steps } = fresh();
   for (const [i, index] of [0, 3, 15].entries()) {
     const reply = serve(steps, sequencerActor(index), MessageType.SEQUENCER_NEXT);

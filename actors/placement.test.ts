@@ -25,7 +25,7 @@ function settled(placed: Placement): HomeTable {
   return homes;
 }
 
-placement('leaves the clients most of the cores, and has one actor thread at least', () => {
+placement('leaves most cores to the clients, and uses at least one actor thread', () => {
   assert.equal([1, 2, 4, 7, 8, 15, 16, 64].map(actorThreadsFor), [1, 1, 1, 1, 2, 3, 4, 16]);
   assert.is(actorThreadsFor(768), ACTOR_THREADS_MAX);
 });
@@ -36,7 +36,7 @@ placement('puts everything on one thread where there is only one', () => {
   assert.equal(unitsOn(placed, 0), [0, 1, 2]);
 });
 
-placement('keeps the sequencer’s thread free of units where there are more', () => {
+placement('keeps units off the sequencer’s thread if there are several threads', () => {
   for (let threads = 2; threads < 6; threads++) {
     for (let units = 1; units < 10; units++) {
       const placed = placeActors(threads, units);
@@ -80,13 +80,13 @@ placement('finds the sequencer, and a client on the thread it is named after', (
   for (const thread of [0, 1, 2, 31]) assert.is(directory(clientActor(thread)), thread);
 });
 
-placement('finds no home for an actor that was not placed', () => {
+placement('finds no thread for an actor that was not placed', () => {
   const directory = directoryOf(settled(placeActors(2, 3)));
   assert.is(directory(unitActor(3)), NO_THREAD);
   assert.is(directory(sequencerActor(1)), NO_THREAD);
 });
 
-placement('follows an actor that moves, from the next look on', () => {
+placement('follows an actor that moves, from the next lookup on', () => {
   const homes = settled(placeActors(3, 2));
   const directory = directoryOf(homes);
   assert.is(directory(unitActor(0)), 1);
@@ -99,7 +99,7 @@ placement('follows an actor that moves, from the next look on', () => {
   assert.is(directory(sequencerActor(0)), NO_THREAD);
 });
 
-placement('knows the units of one memory as one actor, and every sequencer apart', () => {
+placement('maps all units of one memory to one actor, and each sequencer to its own', () => {
   const homes = settled(placeActors(2, 128));
   const found = new Set([...Array(128).keys()].map((unit) => homeIndexOf(unitActor(unit))));
   for (let i = 0; i < 16; i++) found.add(homeIndexOf(sequencerActor(i)));

@@ -53,7 +53,7 @@ const anyRanges = fc
     });
   });
 
-/** Positions above the active range's start that a brute force looks at. */
+/** The number of rows above the active range's start that the brute-force checks cover. */
 const ROWS = 40;
 
 projection('puts 45K at page 2500 of F2, as in the papers', () => {
@@ -106,7 +106,7 @@ projection('finds the range of a position at its first and last one', () => {
   assert.equal([0, 9, 10, 11, 29, 30, 2 ** 53 - 1].map(rangeAt), [0, 0, 1, 2, 2, 3, 3]);
 });
 
-projection('deals positions round robin to extents that start at unequal addresses', () => {
+projection('assigns positions round robin to extents that start at unequal addresses', () => {
   const map = mapOf([{ from: 0, extents: extentsAt(5_000, 20_000) }]);
   assert.equal(
     [0, 1, 2, 3].map((position) => map.chainOf(position)[0]),
@@ -135,7 +135,7 @@ function withPrefix(range: Range): Range[] {
   return [{ from: 0, to: range.from, extents: [{ chain: [9], start: 0 }] }, range];
 }
 
-/** Two extents a range; the second lost its replicas in the first and in the last range. */
+/** Each range has two extents. The second extent has no replicas in the first and the last range. */
 function withLostExtents(): ProjectionMap {
   const lost = { chain: [], start: 0 };
   return mapOf([
@@ -247,7 +247,7 @@ projection('finds the first position of the active range that has no slot', () =
   );
 });
 
-projection('says for a prefix trim how far each extent goes', () => {
+projection('translates a prefix trim into an address for each extent', () => {
   fc.assert(
     fc.property(anyRanges, fc.nat(120), (ranges, position) => {
       const map = mapOf(ranges);
@@ -279,7 +279,7 @@ projection('maps the highest positions without losing a bit', () => {
   }
 });
 
-projection('names each unit once, even if two ranges use it', () => {
+projection('lists each unit once, even if two ranges use it', () => {
   const map = mapOf([
     { from: 0, to: 5, extents: [{ chain: [0, 1], start: 0 }] },
     {
@@ -293,7 +293,7 @@ projection('names each unit once, even if two ranges use it', () => {
   assert.equal(map.units().sort(), [0, 1, 2, 3]);
 });
 
-projection('refuses what is not well formed', () => {
+projection('rejects a malformed projection', () => {
   const extents = extentsAt(0);
   const good: Projection = { ...firstProjection(1, 1, SEQUENCER), ranges: [{ from: 0, extents }] };
   checkProjection(good);
@@ -303,11 +303,11 @@ projection('refuses what is not well formed', () => {
   };
   for (const epoch of [0, -1, 1.5, 2 ** 53, Number.NaN]) refuses({ epoch }, /positive integer/);
   for (const sequencerSince of [0, 2, 0.5, Number.NaN]) {
-    refuses({ sequencerSince }, /named by this projection or before/);
+    refuses({ sequencerSince }, /sequencerSince must be/);
   }
   refuses({ ranges: [] }, /start at position 0/);
   refuses({ ranges: [{ from: 1, extents }] }, /start at position 0/);
-  refuses({ ranges: [{ from: 0, extents: [] }] }, /a range has extents/);
+  refuses({ ranges: [{ from: 0, extents: [] }] }, /at least one extent/);
   refuses(
     { ranges: [{ from: 0, extents: [{ chain: [4, 4], start: 0 }] }] },
     /one place of a range/,
@@ -315,19 +315,22 @@ projection('refuses what is not well formed', () => {
   const twice = [...extents, ...extents];
   refuses({ ranges: [{ from: 0, extents: twice }] }, /one place of a range/);
   for (const start of [-1, 0.5, Number.NaN]) {
-    refuses({ ranges: [{ from: 0, extents: [{ chain: [0], start }] }] }, /begins at an address/);
+    refuses(
+      { ranges: [{ from: 0, extents: [{ chain: [0], start }] }] },
+      /begin at a valid address/,
+    );
   }
   const overlapping = [
     { from: 0, to: 9, extents },
     { from: 9, extents: [{ chain: extents[0].chain, start: 8 }] },
   ];
-  refuses({ ranges: overlapping }, /share no address/);
-  refuses({ ranges: [{ from: 0, to: 9, extents }] }, /the last range is active/);
+  refuses({ ranges: overlapping }, /must not share an address/);
+  refuses({ ranges: [{ from: 0, to: 9, extents }] }, /must have no end/);
   const last = { from: 9, extents };
-  refuses({ ranges: [{ from: 0, extents }, last] }, /ranges follow each other/);
-  refuses({ ranges: [{ from: 0, to: 8, extents }, last] }, /ranges follow each other/);
-  refuses({ ranges: [{ from: 0, to: 10, extents }, last] }, /ranges follow each other/);
-  refuses({ ranges: [{ from: 0, to: 0, extents }, good.ranges[0]] }, /ranges follow each other/);
+  refuses({ ranges: [{ from: 0, extents }, last] }, /must be contiguous/);
+  refuses({ ranges: [{ from: 0, to: 8, extents }, last] }, /must be contiguous/);
+  refuses({ ranges: [{ from: 0, to: 10, extents }, last] }, /must be contiguous/);
+  refuses({ ranges: [{ from: 0, to: 0, extents }, good.ranges[0]] }, /must be contiguous/);
 });
 
 projection.run();

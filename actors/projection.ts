@@ -76,7 +76,11 @@ export function checkProjection(projection: Projection): void {
     checkExtents(range, usedTo);
     const next = ranges[i + 1];
     if (next === undefined) assert(range.to === undefined, 'the last range must have no end');
-    else assert(range.to === next.from && range.to > range.from, 'ranges must be contiguous and not empty');
+    else
+      assert(
+        range.to === next.from && range.to > range.from,
+        'ranges must be contiguous and not empty',
+      );
   }
 }
 

@@ -23,7 +23,7 @@ const SIZES = {
   actorThreads: 1,
   attachMax: 4,
 };
-/** Index 0 is the actors'. */
+/** Index 0 belongs to the actor thread. */
 const OWNER = 1;
 const FIRST = 2;
 const INDEXES = 3;
@@ -46,7 +46,7 @@ function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
-/** A client that says what it likes, and what it heard until the end. */
+/** Connects a raw client that sends `says`, and records what it receives. */
 function dial(address: SocketAddress, ...says: (string | Buffer)[]) {
   const socket = connect(address.path);
   sockets.push(socket);
@@ -100,8 +100,8 @@ registering('gives each thread an index and an incarnation of its own', async ()
   assert.is.not(next.registration.incarnation, held[1].registration.incarnation);
 });
 
-registering('admits all threads that come at once', async () => {
-  // More than may wait by default.
+registering('admits many threads that connect at once', async () => {
+  // This exceeds the default backlog.
   const threads = 900;
   const memory = new LogMemory(allocateLog({ ...SIZES, attachMax: threads + 1 }));
   memory.layoutStore.propose(firstProjection(2, 2, sequencerActor(0)));
@@ -113,7 +113,7 @@ registering('admits all threads that come at once', async () => {
   await Promise.all(held.map((one) => one.leave()));
 });
 
-registering('takes back index and chunks of a thread that leaves, and of no other', async () => {
+registering('releases the index and chunks of a thread that leaves, and of no other', async () => {
   const { memory, registrar } = await listen();
   const [leaver, stayer] = [await register(registrar.address), await register(registrar.address)];
   const { chunks } = memory.unit(1);
@@ -128,7 +128,7 @@ registering('takes back index and chunks of a thread that leaves, and of no othe
   assert.is(memory.threads.state(stayer.registration.thread), ThreadState.ALIVE);
 });
 
-registering('takes back the index of a thread that is terminated', async () => {
+registering('releases the index of a thread that is terminated', async () => {
   const { memory, registrar } = await listen();
   const script = `
     const { connect } = require('node:net');
@@ -153,7 +153,7 @@ registering('takes back the index of a thread that is terminated', async () => {
   assert.is(memory.threads.state(thread), ThreadState.FREE);
 });
 
-registering('refuses a wrong secret and gives nothing for it', async () => {
+registering('rejects a wrong secret without assigning an index', async () => {
   const { memory, registrar } = await listen();
   const { path, secret } = registrar.address;
   for (const wrong of ['', secret.slice(1), `${secret} `, secret.toUpperCase(), '{}']) {
@@ -166,7 +166,7 @@ registering('refuses a wrong secret and gives nothing for it', async () => {
   }
 });
 
-registering('survives whatever is said to its socket', async () => {
+registering('survives arbitrary input on its socket', async () => {
   const { registrar } = await listen();
   const { secret } = registrar.address;
   const noise = Buffer.from(Array.from({ length: 100_000 }, (_, i) => (i % 10 === 9 ? 11 : i)));
@@ -178,7 +178,7 @@ registering('survives whatever is said to its socket', async () => {
   }
   dial(registrar.address, secret).socket.end();
   dial(registrar.address).socket.destroy();
-  // The secret in pieces is the secret; what follows its line is ignored.
+  // A fragmented secret is accepted, and data after the first line is ignored.
   const pieces = dial(registrar.address, secret.slice(0, 7));
   await new Promise((resolve) => setTimeout(resolve, 5));
   pieces.socket.write(`${secret.slice(7)}\nand more\nand more`);
@@ -191,20 +191,20 @@ registering('survives whatever is said to its socket', async () => {
   assert.is((await register(registrar.address)).registration.thread, FIRST);
 });
 
-registering('tells attached threads when it closes', async () => {
+registering('notifies attached threads when it closes', async () => {
   const { registrar } = await listen();
   let told = 0;
   const first = await register(registrar.address, () => told++);
   const second = await register(registrar.address, () => told++);
   await first.leave();
   await soon('the registrar closing', registrar.close());
-  await until('the other is told', () => told === 1);
+  await until('the other thread is notified', () => told === 1);
   await second.leave();
   assert.is(told, 1, 'a thread that has left is not notified');
   assert.is(await codeOf(register(registrar.address)), 'ERR_CLOSED');
 });
 
-registering('closes although strangers hold connections open', async () => {
+registering('closes even if unregistered peers keep connections open', async () => {
   const { registrar } = await listen();
   const strangers = [
     dial(registrar.address),

@@ -21,7 +21,7 @@ import {
 const { OK, SEALED, FULL } = SlotOutcome;
 const SELF: ActorId = 1;
 const CLIENT: ActorId = 0x8000;
-/** Incarnations of threads that take the sequencer's steps. */
+/** The incarnations of two threads that execute sequencer requests. */
 const [SERVER, OTHER] = [11, 12];
 
 const sequencer = suite('sequencer');
@@ -32,7 +32,7 @@ interface Reply {
   readonly position: number;
   readonly value: number;
   readonly extra: Int32Array;
-  /** The tail in shared memory when the reply left. */
+  /** The tail in shared memory at the moment when the reply was sent. */
   readonly tailThen: number;
 }
 
@@ -50,7 +50,7 @@ function builtMemory(k: number, streamsMax: number): SequencerMemory {
   return memory;
 }
 
-/** A sequencer that serves epoch 1, and the world around it. */
+/** A sequencer that serves epoch 1, and its actor context. */
 class Bench implements ActorContext {
   readonly self = SELF;
   readonly memory: SequencerMemory;
@@ -66,7 +66,7 @@ class Bench implements ActorContext {
     this.serveWith(capacity);
   }
 
-  /** As a thread that has just begun to serve. */
+  /** Restarts the sequencer's actor, as a new thread would. */
   serveWith(capacity: LogCapacity, incarnation = SERVER): void {
     this.steps = new SequencerSteps(this.memory, capacity, incarnation);
     this.#actor = new Sequencer(this.steps);
@@ -139,7 +139,7 @@ sequencer('grants every position once, in ascending order', () => {
   assert.is(bench.memory.tail(), 100);
 });
 
-sequencer('raises the tail before the token leaves', () => {
+sequencer('advances the tail before it sends the token', () => {
   const bench = new Bench();
   for (let i = 0; i < 5; i++) {
     const reply = bench.next([7]);
@@ -147,7 +147,7 @@ sequencer('raises the tail before the token leaves', () => {
   }
 });
 
-sequencer('goes on above the tail that its memory holds', () => {
+sequencer('continues from the tail in its memory', () => {
   const bench = new Bench();
   bench.memory.setTail(2 ** 40);
   bench.serveWith({ limit: () => 2 ** 41 });
@@ -155,7 +155,7 @@ sequencer('goes on above the tail that its memory holds', () => {
   assert.equal(bench.header(bench.next([3])), [3, [2 ** 40], true]);
 });
 
-sequencer('refuses a sealed epoch and changes nothing', () => {
+sequencer('rejects a sealed epoch and changes nothing', () => {
   const bench = new Bench();
   bench.memory.seal(4);
   for (const epoch of [1, 3, 4]) {
@@ -170,7 +170,7 @@ sequencer('refuses a sealed epoch and changes nothing', () => {
   }
 });
 
-sequencer('refuses every request until its state is built', () => {
+sequencer('rejects every request until its state is built', () => {
   const memory = new SequencerMemory(allocateSequencer({ backpointers: 4, streamsMax: 100 }));
   const bench = new Bench(4, ROOMY, 100, memory);
   assert.is(bench.next([7]).outcome, SEQUENCER_BUSY);
@@ -194,7 +194,7 @@ sequencer('stops serving an epoch that is sealed; the tail stays for the sealer 
   assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 2 }).position, 2, 'no build was asked');
 });
 
-sequencer('that is replaced serves no request before it was built for the next epoch', () => {
+sequencer('serves no request after being replaced, until it is built for the next epoch', () => {
   const bench = new Bench();
   bench.next([7]);
   bench.ask(MessageType.SEQUENCER_SEAL, { epoch: 3, value: REPLACED });
@@ -218,7 +218,7 @@ sequencer('is not stopped by the seal of an older epoch', () => {
   assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 3 }).outcome, SEALED);
 });
 
-sequencer('is busy while another thread is inside, and leaves its lock alone', () => {
+sequencer('is busy while another thread holds the lock, and does not release that lock', () => {
   const bench = new Bench();
   assert.ok(bench.memory.tryLock(OTHER));
   assert.is(bench.next([7]).outcome, SEQUENCER_BUSY);
@@ -235,7 +235,7 @@ sequencer('is busy while another thread is inside, and leaves its lock alone', (
   assert.is(bench.ask(MessageType.SEQUENCER_NEXT, { epoch: 2, streams: [7] }).position, 0);
 });
 
-sequencer('enters under its incarnation and leaves the lock free, whatever it answers', () => {
+sequencer('locks under its incarnation and always unlocks, whatever it replies', () => {
   const owners: number[] = [];
   const bench = new Bench();
   bench.serveWith({
@@ -256,7 +256,7 @@ sequencer('enters under its incarnation and leaves the lock free, whatever it an
   assert.ok(owners.length > 0 && owners.every((owner) => owner === SERVER));
 });
 
-sequencer('gives two threads that take its steps one order of positions and streams', () => {
+sequencer('gives two threads a single order of positions and streams', () => {
   const bench = new Bench();
   const other = new SequencerSteps(bench.memory, ROOMY, OTHER);
   bench.next([7]);
@@ -302,7 +302,7 @@ sequencer('grants again when a trim has moved the limit', () => {
   assert.equal([bench.next().outcome, bench.next().outcome], [OK, FULL]);
 });
 
-sequencer('asks for the limit only when it has come to the last one it saw', () => {
+sequencer('reloads the limit only when it reaches the cached limit', () => {
   let asked = 0;
   const limit = (): number => {
     asked++;
@@ -331,13 +331,13 @@ for (const k of [4, 8, 12, 16]) {
   });
 }
 
-sequencer('counts a token at issue: its position is in the next header, written or not', () => {
+sequencer('links a granted position into the next header, whether or not it was written', () => {
   const bench = new Bench();
   const lost = bench.next([9]);
   assert.equal(bench.header(bench.next([9])), [9, [lost.position], true]);
 });
 
-sequencer('takes the largest number of streams an entry may have, and no more', () => {
+sequencer('accepts the maximum number of streams for an entry, and no more', () => {
   const bench = new Bench(16);
   const streams = Array.from({ length: STREAMS_PER_ENTRY_MAX + 1 }, (_, stream) => stream);
   const refused = bench.next(streams);
@@ -350,7 +350,7 @@ sequencer('takes the largest number of streams an entry may have, and no more', 
 });
 
 sequencer(
-  'refuses an entry whose new streams do not all fit the table, and changes nothing',
+  'rejects an entry whose new streams do not all fit the table, and changes nothing',
   () => {
     const bench = new Bench(4, ROOMY, 3);
     bench.next([1]);
@@ -364,7 +364,7 @@ sequencer(
   },
 );
 
-sequencer('knows stream 0 and the highest stream apart', () => {
+sequencer('distinguishes stream 0 from the highest stream', () => {
   const bench = new Bench();
   const [lowest, highest] = [0, 0x7fff_ffff];
   bench.next([lowest]);
@@ -374,7 +374,7 @@ sequencer('knows stream 0 and the highest stream apart', () => {
   assert.equal(bench.header(reply, 1), [highest, [1], true]);
 });
 
-sequencer('tells tails without moving them', () => {
+sequencer('reports tails without advancing them', () => {
   const bench = new Bench();
   bench.next([5]);
   bench.next([6]);
@@ -390,7 +390,7 @@ sequencer('tells tails without moving them', () => {
   assert.is(bench.memory.tail(), 3);
 });
 
-sequencer('tells of a stream that has no entry, without adding it', () => {
+sequencer('reports an empty stream without adding it', () => {
   const bench = new Bench();
   bench.next();
   const reply = bench.tails(77);

@@ -23,7 +23,7 @@ const SIZES: UnitSizes = {
 const UNIT: ActorId = 0x1000;
 const CLIENT: ActorId = 0x8001;
 const REFERENCE = 4096;
-/** Threads of the table that announce operations. */
+/** Two threads of the table that can be in flight. */
 const [ANNE, BERTA] = [0, 1];
 
 const storageUnit = suite('storage unit');
@@ -38,14 +38,14 @@ interface Reply {
   readonly value: number;
 }
 
-/** A unit with its memory, and the world around it that notes what the unit does. */
+/** A unit with its memory, and an actor context that records the unit's replies and timers. */
 class Bench implements ActorContext {
   readonly self = UNIT;
   readonly memory = new UnitMemory(allocateUnit(SIZES));
   readonly threads = new ThreadTable(allocateThreadTable(3));
   readonly replies: Reply[] = [];
   timers: number[] = [];
-  /** The number of the unit's stay here. */
+  /** The value that `tenure()` returns: it identifies the unit's placement on this thread. */
   stay = 1;
   unit = this.newUnit();
   #operation = 0;
@@ -73,7 +73,7 @@ class Bench implements ActorContext {
     this.timers.push(timer);
   }
 
-  /** Sends a request; what comes back at once is the last of `replies`. Returns its number. */
+  /** Sends a request and returns its number. An immediate reply is appended to `replies`. */
   request(type: number, position: number, epoch: number, from = CLIENT): number {
     const message = new Message();
     message.type = type;
@@ -98,7 +98,7 @@ class Bench implements ActorContext {
     return reply;
   }
 
-  /** What a sealer does: seals, then waits for the threads that were in flight at that moment. */
+  /** Seals the unit, and begins to wait for the threads that are in flight. */
   seal(epoch: number): { reply: Reply; drained: () => boolean } {
     const reply = this.ask(UNIT_SEAL, 0, epoch);
     const quiescence = new Quiescence(this.threads);
@@ -113,13 +113,13 @@ class Bench implements ActorContext {
     for (const timer of due) this.unit.onTimer(timer, this);
   }
 
-  /** Lets everything end that waits for no other thread. */
+  /** Fires timers until none is left. */
   finish(): void {
     while (this.timers.length > 0) this.tick();
   }
 }
 
-/** States of an address, with the way there. Address 5 has unwritten ones below. */
+/** The states of an address, and how to reach each. The addresses below 5 are unwritten. */
 const STATES: Record<string, { address: number; reach: (bench: Bench) => void }> = {
   unwritten: { address: 5, reach: () => {} },
   written: { address: 5, reach: (bench) => bench.ask(UNIT_WRITE, 5) },
@@ -135,7 +135,7 @@ const STATES: Record<string, { address: number; reach: (bench: Bench) => void }>
   'beyond the window': { address: SIZES.slotCount, reach: () => {} },
 };
 
-/** State, then per request its outcome and what a look at the address tells afterwards. */
+/** For each state and request: the outcome, and the state of the address afterwards. */
 const TABLE: [string, Record<keyof typeof REQUESTS, [outcome: SlotOutcome, after: SlotOutcome]>][] =
   [
     [
@@ -218,7 +218,7 @@ for (const [state, row] of TABLE) {
       assert.is(bench.memory.slots.look(address), after);
     });
     for (const epoch of [3, 2]) {
-      storageUnit(`refuses ${kind} ${state} in epoch ${epoch} once epoch 3 is sealed`, () => {
+      storageUnit(`rejects ${kind} ${state} in epoch ${epoch} once epoch 3 is sealed`, () => {
         const bench = new Bench();
         reach(bench);
         const before = bench.memory.slots.look(address);
@@ -298,7 +298,7 @@ storageUnit('answers the seal of the same epoch again, for a racing reconfigurer
   }
 });
 
-storageUnit('refuses the seal of a lower epoch, and tells the sealed one', () => {
+storageUnit('rejects the seal of a lower epoch, and returns the sealed epoch', () => {
   const bench = new Bench();
   bench.ask(UNIT_SEAL, 0, 5);
   const reply = bench.ask(UNIT_SEAL, 0, 4);
@@ -344,7 +344,7 @@ storageUnit('answers several sealers, each of whom waits for its own moment', ()
   assert.ok(second.drained());
 });
 
-storageUnit('lets a sealer go on once the thread that was in flight has exited', () => {
+storageUnit('lets a sealer continue once the thread that was in flight has exited', () => {
   const bench = new Bench();
   bench.threads.claim(ANNE, ANNE + 1);
   announce(bench.threads, ANNE);
@@ -354,7 +354,7 @@ storageUnit('lets a sealer go on once the thread that was in flight has exited',
   assert.ok(drained());
 });
 
-storageUnit('moves the watermark behind what is trimmed one by one, without a gap', () => {
+storageUnit('advances the watermark over a contiguous run of single trims', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
   for (let address = 0; address < 4; address++) bench.ask(UNIT_WRITE, address);
@@ -446,7 +446,7 @@ storageUnit('knows sealed epoch, values and written limit of its predecessor', (
   assert.is(bench.memory.slots.writtenLimit(), 7);
 });
 
-storageUnit('does not reclaim in the turn that trims: its own thread is in flight as well', () => {
+storageUnit('does not reclaim while handling the trim, because its own thread is in flight', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
   bench.ask(UNIT_TRIM_PREFIX, 3);
@@ -455,7 +455,7 @@ storageUnit('does not reclaim in the turn that trims: its own thread is in fligh
   assert.is(slots.addressLimit(), slots.count + 3);
 });
 
-storageUnit('reclaims for a client that has trimmed by itself, and answers nothing', () => {
+storageUnit('reclaims for a client that has trimmed directly, and sends no reply', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
   slots.raiseWatermark(5);
@@ -465,7 +465,7 @@ storageUnit('reclaims for a client that has trimmed by itself, and answers nothi
   assert.is(slots.addressLimit(), slots.count + 5);
 });
 
-storageUnit('reclaims nothing away from home, nor once it has moved', () => {
+storageUnit('reclaims nothing on a thread that is not its host, or after it has moved', () => {
   const bench = new Bench();
   const { slots } = bench.memory;
   bench.stay = 0;

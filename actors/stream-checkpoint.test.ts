@@ -24,7 +24,7 @@ function decoded(payload: Uint8Array, k: number): CheckpointPart {
 }
 
 for (const k of [4, 8, 16]) {
-  checkpoint(`comes back as it was, in parts that fit: K = ${k}`, () => {
+  checkpoint(`round-trips in parts that fit the size limit: K = ${k}`, () => {
     for (const count of [0, 1, 2, 7, 100]) {
       for (const bytesMax of [24 + 8 * (1 + k), 1000, 65_536]) {
         const records = recordsOf(count, k);
@@ -47,20 +47,17 @@ for (const k of [4, 8, 16]) {
   });
 }
 
-checkpoint('of no streams is one part that says so', () => {
+checkpoint('encodes an empty state as one empty part', () => {
   const payloads = encodeCheckpoint(17, [], 4, 1000);
   assert.is(payloads.length, 1);
   assert.equal(decoded(payloads[0], 4), { base: 17, part: 0, parts: 1, records: [] });
 });
 
-checkpoint(
-  'has parts although not even one record fits: the append says that it is too large',
-  () => {
-    assert.is(encodeCheckpoint(0, recordsOf(3, 4), 4, 1).length, 3);
-  },
-);
+checkpoint('produces parts even if no record fits, and leaves the size error to the append', () => {
+  assert.is(encodeCheckpoint(0, recordsOf(3, 4), 4, 1).length, 3);
+});
 
-checkpoint('is read from the midst of a buffer, at any offset', () => {
+checkpoint('decodes from any offset within a buffer', () => {
   const [payload] = encodeCheckpoint(5, recordsOf(3, 4), 4, 1000);
   for (const offset of [1, 3, 8]) {
     const larger = new Uint8Array(payload.length + 20).fill(0xff);
@@ -70,7 +67,7 @@ checkpoint('is read from the midst of a buffer, at any offset', () => {
   }
 });
 
-checkpoint('is not what was written with another K, nor cut short, nor longer', () => {
+checkpoint('rejects a part that has another K, is truncated or is too long', () => {
   const [payload] = encodeCheckpoint(5, recordsOf(3, 4), 4, 1000);
   assert.is(decodeCheckpoint(payload, 8), undefined);
   for (let length = 0; length < payload.length; length++) {
@@ -81,7 +78,7 @@ checkpoint('is not what was written with another K, nor cut short, nor longer', 
   assert.is(decodeCheckpoint(longer, 4), undefined);
 });
 
-checkpoint('is not what has another beginning, or a part beyond its parts', () => {
+checkpoint('rejects a wrong magic number, or a part number out of range', () => {
   const [payload] = encodeCheckpoint(5, recordsOf(3, 4), 4, 1000);
   for (let at = 0; at < 4; at++) {
     const wrong = payload.slice();
@@ -96,7 +93,7 @@ checkpoint('is not what has another beginning, or a part beyond its parts', () =
   assert.is(decodeCheckpoint(counted, 4), undefined);
 });
 
-checkpoint('takes no garbage for a checkpoint, and fails over none', () => {
+checkpoint('rejects garbage without throwing', () => {
   const garbage = fc.uint8Array({ maxLength: 400 });
   fc.assert(fc.property(garbage, (bytes) => decodeCheckpoint(bytes, 4) === undefined));
 });

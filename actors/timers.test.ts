@@ -5,13 +5,13 @@ import { Timers } from './timers.ts';
 
 const timers = suite('timers');
 
-timers('have nothing due when there is none', () => {
+timers('returns nothing when empty', () => {
   const pending = new Timers();
   assert.is(pending.nextMs, Number.POSITIVE_INFINITY);
   assert.is(pending.take(Number.MAX_VALUE), undefined);
 });
 
-timers('are due at their time and not before', () => {
+timers('returns a timer at its due time and not before', () => {
   const pending = new Timers();
   pending.add(10, 1, 7);
   assert.is(pending.nextMs, 10);
@@ -21,7 +21,7 @@ timers('are due at their time and not before', () => {
   assert.is(pending.nextMs, Number.POSITIVE_INFINITY);
 });
 
-timers('keep two of the same actor and number apart', () => {
+timers('stores two timers with the same actor and number separately', () => {
   const pending = new Timers();
   pending.add(1, 1, 7);
   pending.add(1, 1, 7);
@@ -30,7 +30,7 @@ timers('keep two of the same actor and number apart', () => {
   assert.is(pending.take(1), undefined);
 });
 
-timers('come in the order of their time, however they were added and taken', () => {
+timers('returns timers in order of due time, however they were added and removed', () => {
   const anyStep = fc.oneof(
     fc.record({ dueMs: fc.integer({ min: 0, max: 50 }) }),
     fc.record({ nowMs: fc.integer({ min: 0, max: 50 }) }),

@@ -20,7 +20,7 @@ function freshUnit(): UnitMemory {
 
 const reply = new Message();
 
-/** Takes the step as any thread may, with a reply that still holds another one. */
+/** Executes a request directly, with a reply object that still contains an earlier reply. */
 function serve(unit: UnitMemory, type: number, position = 0, epoch = 1): Message {
   const request = new Message();
   Object.assign(request, { type, position, epoch, operation: 77, tenant: 5, value: REFERENCE });
@@ -88,7 +88,7 @@ unitSteps('moves the watermark over what is trimmed and forgotten without a gap'
   assert.is(unit.slots.watermark(), 4, 'a forgotten address is a trimmed one');
 });
 
-unitSteps('forgets an address whose copy has not come, and takes it no more', () => {
+unitSteps('trims an address that has not been copied yet, and rejects the later copy', () => {
   const unit = freshUnit();
   assert.is(serve(unit, UNIT_FORGET, 7).outcome, OK);
   assert.is(serve(unit, UNIT_WRITE, 7).outcome, TRIMMED);

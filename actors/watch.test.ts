@@ -22,8 +22,8 @@ const { FREE, ALIVE, EXITED } = ThreadState;
 const watching = suite('watch');
 
 /**
- * A thread that watches, or is watched, until it is terminated. Says when it has begun; beats when
- * introduced.
+ * A thread that runs the monitor, or is watched, until it is terminated. It posts a message when it has
+ * started, and sends a heartbeat once it has introduced itself.
  */
 const THREAD = `
   const { parentPort, workerData } = require('node:worker_threads');
@@ -80,7 +80,7 @@ async function start(workerData: object): Promise<Worker> {
   return worker;
 }
 
-/** A new one, in the place of the one before if there was any. */
+/** Starts a monitor, replacing the previous one if there is one. */
 function monitor(bench: Bench): Promise<Worker> {
   const { address, buffer, table } = bench;
   table.release(MONITOR);
@@ -88,7 +88,7 @@ function monitor(bench: Bench): Promise<Worker> {
   return start({ address, buffer });
 }
 
-/** Where the monitor of now listens. */
+/** Returns the path at which the current monitor listens. */
 function pathOf({ address, table }: Bench): string {
   return `${address.path}-${table.incarnation(MONITOR)}`;
 }
@@ -105,7 +105,7 @@ function watched(bench: Bench, thread: ThreadIndex, busy = false): Promise<Worke
   return start({ address, buffer, thread, incarnation: claim(bench, thread), busy });
 }
 
-/** Long enough for whatever should not happen to happen. */
+/** Waits long enough for an unwanted event to occur. */
 function aWhile(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 100));
 }
@@ -127,7 +127,7 @@ watching('marks a thread that was terminated, and no other', async () => {
   assert.is(bench.table.state(3), ALIVE);
 });
 
-watching('marks a thread that never let its event loop turn', async () => {
+watching('marks a thread whose event loop was always blocked', async () => {
   const bench = fresh();
   await monitor(bench);
   const victim = await watched(bench, 2, true);
@@ -137,7 +137,7 @@ watching('marks a thread that never let its event loop turn', async () => {
   await until('its death is known', () => bench.table.state(2) === EXITED);
 });
 
-watching('clears the flight of the dead, and rings sleeping threads', async () => {
+watching('clears the flight of a dead thread, and wakes sleeping threads', async () => {
   const bench = fresh();
   const { table } = bench;
   await monitor(bench);
@@ -152,7 +152,7 @@ watching('clears the flight of the dead, and rings sleeping threads', async () =
   assert.is(await sleep, 'ok', 'the sleeper was rung');
 });
 
-watching('is believed about an incarnation only: the next tenant of the index lives', async () => {
+watching('marks only the incarnation that died, not the next thread at its index', async () => {
   const bench = fresh();
   const { table } = bench;
   await monitor(bench);
@@ -228,28 +228,31 @@ inLongRun(watching)(
   },
 );
 
-watching('misses no death once a thread is introduced, which takes a monitor', async () => {
-  const bench = fresh();
-  const { table } = bench;
-  const victim = await watched(bench, 2);
-  await aWhile();
-  assert.is(table.heartbeat(2), 0, 'no monitor listens yet');
-  await watchThreads(bench.place);
-  // This event loop, the monitor's, does not turn between the introduction and the death.
-  while (table.heartbeat(2) === 0);
-  assert.is(table.heartbeat(2), 1, 'it is introduced');
-  await victim.terminate();
-  await until('its death is known', () => table.state(2) === EXITED);
-});
+watching(
+  'misses no death once a thread has introduced itself, which requires a monitor',
+  async () => {
+    const bench = fresh();
+    const { table } = bench;
+    const victim = await watched(bench, 2);
+    await aWhile();
+    assert.is(table.heartbeat(2), 0, 'no monitor listens yet');
+    await watchThreads(bench.place);
+    // The monitor runs on this event loop, which is blocked from the introduction until the death.
+    while (table.heartbeat(2) === 0);
+    assert.is(table.heartbeat(2), 1, 'it is introduced');
+    await victim.terminate();
+    await until('its death is known', () => table.state(2) === EXITED);
+  },
+);
 
-watching('keeps a thread that leaves from waiting', async () => {
+watching('does not make a thread that leaves wait for its introduction', async () => {
   const bench = fresh();
   const own = new Watched(bench.place, 2, claim(bench, 2));
   own.leave();
   await within(DEADLINE_MS, 'the end of the introduction', own.introduced);
 });
 
-watching('begins while the monitor before still holds its path', async () => {
+watching('starts while the previous monitor still holds its path', async () => {
   const bench = fresh();
   const first = await monitor(bench);
   const blocked = await watched(bench, 3, true);
@@ -262,7 +265,7 @@ watching('begins while the monitor before still holds its path', async () => {
   await blocked.terminate();
 });
 
-watching('tells when the system lets no monitor listen', async () => {
+watching('reports that the monitor cannot listen', async () => {
   const bench = fresh();
   const address = { ...bench.address, path: '/no/such/folder/socket' };
   const server = watchThreads({ ...bench.place, address });
@@ -273,7 +276,7 @@ watching('tells when the system lets no monitor listen', async () => {
   assert.is(code, 'ERR_UNSUPPORTED');
 });
 
-watching('believes no sender without the secret, and survives what it is told', async () => {
+watching('ignores peers without the secret, and survives arbitrary input', async () => {
   const bench = fresh();
   await monitor(bench);
   const incarnation = claim(bench, 2);

@@ -63,7 +63,7 @@ export function checkKeys(what: string, options: unknown, known: readonly string
     if (known.includes(key)) continue;
     const nearest = nearestWord(key, known);
     const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
-    const text = `${what} knows ${known.join(', ')}: option=${show(key)}${hint}`;
+    const text = `${what} accepts only ${known.join(', ')}: option=${show(key)}${hint}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text);
   }
 }

@@ -46,7 +46,7 @@ tangoError('keeps a key that is null or false', () => {
   }
 });
 
-tangoError('is the same after it went through a structured clone as plain data', () => {
+tangoError('round-trips through a structured clone of its plain form', () => {
   const error = full();
   const arrived = TangoError.from(structuredClone(error.toJSON()));
   assert.instance(arrived, TangoError);
@@ -63,7 +63,7 @@ tangoError('is the same after it went through a structured clone as plain data',
   assert.is((arrived.cause as RangeError).message, 'the reason');
 });
 
-tangoError('comes back from the clone of an error, which has lost its class and fields', () => {
+tangoError('is restored from a structured clone, which has lost its class and fields', () => {
   const error = full();
   const clone: unknown = structuredClone(error);
   assert.not.instance(clone, TangoError);
@@ -84,19 +84,19 @@ tangoError('comes back from the clone of an error, which has lost its class and 
   assert.equal([bare.code, bare.message, 'position' in bare], ['ERR_CLOSED', 'a: b', false]);
 });
 
-tangoError('is the same after it went through JSON, but for its cause', () => {
+tangoError('round-trips through JSON, except for its cause', () => {
   const error = full();
   const arrived = TangoError.from(JSON.parse(JSON.stringify(error)));
   assert.instance(arrived, TangoError);
   assert.equal({ ...arrived.toJSON(), cause: undefined }, { ...error.toJSON(), cause: undefined });
 });
 
-tangoError('is left as it is by from()', () => {
+tangoError('is returned unchanged by from()', () => {
   const error = full();
   assert.is(TangoError.from(error), error);
 });
 
-tangoError('makes anything else that was thrown an ERR_ACTOR_EXITED with its cause', () => {
+tangoError('wraps any other thrown value as the cause of an ERR_ACTOR_EXITED', () => {
   const thrown = new TypeError('undefined is not a function');
   const error = TangoError.from(thrown);
   assert.is(error.code, 'ERR_ACTOR_EXITED');
@@ -110,7 +110,7 @@ tangoError('makes anything else that was thrown an ERR_ACTOR_EXITED with its cau
   }
 });
 
-tangoError('gets the lines of the caller, once', () => {
+tangoError('appends the stack of the caller once', () => {
   const error = new TangoError('ERR_CLOSED', 'closed');
   error.stack = 'TangoError [ERR_CLOSED]: closed\n    at deep (inside.js:1:1)';
   const theCaller = (): unknown => withCaller(error);
@@ -122,7 +122,7 @@ tangoError('gets the lines of the caller, once', () => {
   assert.is(withCaller('no error'), 'no error');
 });
 
-tangoError('has a stack of text whatever the application makes of stacks', () => {
+tangoError('has a string stack even with a custom Error.prepareStackTrace', () => {
   const { prepareStackTrace } = Error;
   const others: (typeof prepareStackTrace)[] = [
     (_, frames) => frames,

@@ -27,7 +27,10 @@ export class Baton {
       const now = Atomics.load(this.#words, this.#index);
       if (now === turn) return;
       const woken = Atomics.wait(this.#words, this.#index, now, latestMs);
-      assert(woken !== 'timed-out', `the baton must be passed in time: turn=${turn}, timeoutMs=${latestMs}`);
+      assert(
+        woken !== 'timed-out',
+        `the baton must be passed in time: turn=${turn}, timeoutMs=${latestMs}`,
+      );
     }
   }
 

@@ -71,7 +71,7 @@ chunkTable('leases what is left of a chunk before it touches a free one', () => 
   assert.is(chunks.used(first), 4096);
 });
 
-chunkTable('passes over a used chunk that has too little left', () => {
+chunkTable('skips a used chunk that has too little space left', () => {
   const { chunks } = freshTable();
   const first = chunks.lease(ANNE, 64);
   chunks.setUsed(first, 4096);
@@ -96,7 +96,7 @@ chunkTable('reclaims a retired chunk once the watermark covers its highest addre
   assert.is(chunks.usedLimit(chunk), 0);
 });
 
-chunkTable('knows limits beyond 2^32', () => {
+chunkTable('supports limits beyond 2^32', () => {
   const { chunks } = freshTable();
   const chunk = chunks.lease(ANNE, 64);
   chunks.setUsedLimit(chunk, 2 ** 40 + 1);
@@ -121,7 +121,7 @@ chunkTable('retires the chunks of a dead tenant, and no others', () => {
   assert.throws(() => chunks.retireAllOf(ChunkState.PARTIAL, 0), /incarnation/);
 });
 
-chunkTable('finishes what a reclaimer that died had begun', () => {
+chunkTable('finishes the work of a reclaimer that died', () => {
   const { chunks, words } = freshTable();
   const chunk = chunks.lease(ANNE, 64);
   chunks.setUsed(chunk, 8192);

@@ -11,8 +11,8 @@
  *   16 | padding                                                       |
  *   64 +---------------------------------------------------------------+
  *
- *          lease (compareExchange)             retire (the owner, or the
- *   FREE ────────────────────────▶ owner > 0   supervisor once it is dead)
+ *          lease (compareExchange)             retire (the tenant, or the
+ *   FREE ────────────────────────▶ tenant > 0  supervisor once it is dead)
  *    ▲                                │  ▲──────────────┐
  *    │ reclaim                        ▼  │ lease        │
  *    └────────── RECLAIMING ◀───── PARTIAL ─────────────┘

@@ -65,7 +65,7 @@ counters('keeps records of different threads on different pairs of cache lines',
   assert.is(allocateCounters(Array(17).fill('name'), 1).byteLength, 4 * CACHE_LINE_BYTES);
 });
 
-counters('refuses threads that have no record', () => {
+counters('rejects threads that have no record', () => {
   const table = tableOn(freshBuffer());
   assert.throws(() => table.countersOf(THREADS));
   assert.throws(() => table.read(-1));

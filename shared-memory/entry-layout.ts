@@ -59,4 +59,7 @@ export function entryFootprint(payloadBytes: number, streams: number, k: number)
   return alignUp(payloadOffset(streams * streamHeaderWords(k)) + payloadBytes, ENTRY_ALIGNMENT);
 }
 
-assert(ENTRY_HEADER_BYTES % ENTRY_ALIGNMENT === 0, 'the payload of an entry without streams must be aligned');
+assert(
+  ENTRY_HEADER_BYTES % ENTRY_ALIGNMENT === 0,
+  'the payload of an entry without streams must be aligned',
+);

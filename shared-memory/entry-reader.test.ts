@@ -67,7 +67,7 @@ function write(unit: UnitMemory, address: number, staged: Staged = {}): number {
   return offset;
 }
 
-entryReader('tells what is at an address without an entry', () => {
+entryReader('returns the state of an address without an entry', () => {
   const unit = freshUnit();
   unit.slots.tryJunk(1);
   unit.slots.tryJunk(2);
@@ -108,7 +108,7 @@ entryReader('reads back what was staged, of any size and with any number of stre
       const first = { payload, headers, position };
       const footprint = entryFootprint(payload.length, streams, BACKPOINTERS);
       write(unit, 0, first);
-      // The next entry begins right behind.
+      // The next entry follows immediately.
       write(unit, 1, { ...first, at: footprint });
       for (const address of [1, 0]) {
         assert.is(unit.reader.locate(address, position), WRITTEN);
@@ -147,7 +147,7 @@ entryReader('does not confirm a read once the watermark has passed the address',
   assert.not.ok(unit.reader.confirm(4));
 });
 
-entryReader('tells a trimmed entry from a broken one when its bytes are used anew', () => {
+entryReader('distinguishes a trimmed entry from a corrupt one when its bytes are reused', () => {
   const unit = freshUnit();
   const offset = write(unit, 4);
   unit.slots.raiseWatermark(5);
@@ -155,7 +155,7 @@ entryReader('tells a trimmed entry from a broken one when its bytes are used ane
   assert.is(unit.reader.locate(4, POSITION), TRIMMED);
 });
 
-entryReader('does not take the entry one lap below for that of an address not written yet', () => {
+entryReader('does not return the entry of the previous lap for an unwritten address', () => {
   const unit = freshUnit();
   write(unit, 4);
   const next = 4 + unit.slots.count;
@@ -181,24 +181,27 @@ function locateWhile(n: number, meanwhile: () => void, locate: () => SlotOutcome
   }
 }
 
-entryReader('never shows the entry located before under an address written just now', () => {
-  for (let n = 1; n <= 8; n++) {
-    const unit = freshUnit();
-    write(unit, 0, { payload: Uint8Array.of(1) });
-    assert.is(unit.reader.locate(0, POSITION), WRITTEN);
-    const late = { position: POSITION + 1, payload: Uint8Array.of(2, 2), at: 256 };
-    const outcome = locateWhile(
-      n,
-      () => write(unit, 1, late),
-      () => unit.reader.locate(1, POSITION + 1),
-    );
-    if (outcome === UNWRITTEN) continue;
-    assert.is(outcome, WRITTEN);
-    assert.equal([...unit.reader.copyPayload()], [2, 2], `written after load ${n}`);
-  }
-});
+entryReader(
+  'never returns the previously located entry for an address that was just written',
+  () => {
+    for (let n = 1; n <= 8; n++) {
+      const unit = freshUnit();
+      write(unit, 0, { payload: Uint8Array.of(1) });
+      assert.is(unit.reader.locate(0, POSITION), WRITTEN);
+      const late = { position: POSITION + 1, payload: Uint8Array.of(2, 2), at: 256 };
+      const outcome = locateWhile(
+        n,
+        () => write(unit, 1, late),
+        () => unit.reader.locate(1, POSITION + 1),
+      );
+      if (outcome === UNWRITTEN) continue;
+      assert.is(outcome, WRITTEN);
+      assert.equal([...unit.reader.copyPayload()], [2, 2], `written after load ${n}`);
+    }
+  },
+);
 
-entryReader('is not confused by a slot that gets its next lap meanwhile', () => {
+entryReader('handles a slot that is reused for the next lap during the read', () => {
   for (let n = 1; n <= 8; n++) {
     const unit = freshUnit();
     write(unit, 4, { position: 4 });
@@ -213,7 +216,7 @@ entryReader('is not confused by a slot that gets its next lap meanwhile', () => 
   }
 });
 
-entryReader('tells whose an entry is', () => {
+entryReader('reports the kind of an entry', () => {
   const unit = freshUnit();
   const headers = Int32Array.from({ length: 2 * HEADER_WORDS }, (_, i) => i);
   write(unit, 0, { position: 0, payload: Uint8Array.of(1, 2), headers });
@@ -258,7 +261,7 @@ entryReader('does not confirm what was read of a unit that was wiped meanwhile',
   assert.equal([...unit.reader.copyPayload()], [2]);
 });
 
-entryReader('finds nothing, and fails nowhere, in a unit that is wiped while it looks', () => {
+entryReader('finds nothing and does not throw if the unit is wiped during the read', () => {
   for (let n = 1; n <= 10; n++) {
     const unit = freshUnit();
     const offset = write(unit, 4, { payload: Uint8Array.of(1) });
@@ -275,7 +278,7 @@ entryReader('finds nothing, and fails nowhere, in a unit that is wiped while it 
   }
 });
 
-entryReader('finds out that memory was scribbled over, and says where', () => {
+entryReader('detects corrupted memory, and reports the position', () => {
   for (const [word, value] of [
     [POSITION_LOW_WORD, 6],
     [POSITION_HIGH_WORD, 0],
@@ -289,18 +292,18 @@ entryReader('finds out that memory was scribbled over, and says where', () => {
     const unit = freshUnit();
     const offset = write(unit, 0);
     unit.words[offset / WORD_BYTES + word] = value;
-    const intact = new RegExp(`entry at position=${POSITION} is intact`);
+    const intact = new RegExp(`entry must be intact: position=${POSITION}`);
     assert.throws(() => unit.reader.locate(0, POSITION), intact, `word ${word}: ${value}`);
   }
 });
 
-entryReader('survives a reference to anywhere', () => {
+entryReader('survives an arbitrary reference', () => {
   const anyReference = fc.integer({ min: 8, max: 2 ** 31 - 1 });
   fc.assert(
     fc.property(anyReference, (reference) => {
       const unit = freshUnit();
       unit.slots.tryWrite(0, reference);
-      assert.throws(() => unit.reader.locate(0, POSITION), /is intact/);
+      assert.throws(() => unit.reader.locate(0, POSITION), /must be intact/);
       unit.slots.raiseWatermark(1);
       assert.is(unit.reader.locate(0, POSITION), TRIMMED);
     }),

@@ -30,7 +30,7 @@ flights('is announced from the first enter to the last leave', () => {
   assert.is(table.flight(THREAD), count + 2);
 });
 
-flights('says nothing about other threads', () => {
+flights('does not affect other threads', () => {
   const { table, flight } = fresh();
   flight.enter();
   assert.equal(
@@ -39,16 +39,16 @@ flights('says nothing about other threads', () => {
   );
 });
 
-flights('is left once for each enter', () => {
+flights('requires one leave for each enter', () => {
   const { table, flight } = fresh();
-  assert.throws(() => flight.leave(), /only a thread that has entered/);
+  assert.throws(() => flight.leave(), /must follow enter/);
   flight.enter();
   flight.leave();
-  assert.throws(() => flight.leave(), /only a thread that has entered/);
+  assert.throws(() => flight.leave(), /must follow enter/);
   assert.not(inFlight(table, THREAD));
 });
 
-flights('holds a wipe up until it has ended once, however often it begins anew', () => {
+flights('delays a wipe only until it ends once, however often it is entered again', () => {
   const { table, flight } = fresh();
   const quiescence = new Quiescence(table);
   flight.enter();
@@ -61,7 +61,7 @@ flights('holds a wipe up until it has ended once, however often it begins anew',
   assert.ok(quiescence.passed());
 });
 
-flights('runs foreign code on the ground, however deep it was, and goes on as deep', () => {
+flights('suspends the flight for application code, and restores its depth afterwards', () => {
   const { table, flight } = fresh();
   const quiescence = new Quiescence(table);
   for (let i = 0; i < 3; i++) flight.enter();
@@ -79,7 +79,7 @@ flights('runs foreign code on the ground, however deep it was, and goes on as de
   assert.not(inFlight(table, THREAD));
 });
 
-flights('comes back from foreign code that throws, or that flies on its own', () => {
+flights('resumes after application code that throws or enters its own flight', () => {
   const { table, flight } = fresh();
   flight.enter();
   const broken = (): never => {
@@ -99,7 +99,7 @@ flights('comes back from foreign code that throws, or that flies on its own', ()
   assert.not(inFlight(table, THREAD), 'a thread on the ground stays there');
 });
 
-flights('touches the words of its index no more once it has ended', () => {
+flights('stops writing to the thread table after end()', () => {
   const { table, flight } = fresh();
   flight.enter();
   flight.end();
@@ -116,7 +116,7 @@ flights('touches the words of its index no more once it has ended', () => {
   assert.not(inFlight(table, THREAD));
 });
 
-flights('goes on with the count that the tenant before has left', () => {
+flights('continues from the count that the previous thread left', () => {
   const { table, flight } = fresh();
   flight.enter();
   const seen = table.flight(THREAD);

@@ -5,7 +5,7 @@ import { NO_THREAD } from './thread-table.ts';
 
 const homes = suite('home table');
 
-homes('has no thread at home in fresh memory', () => {
+homes('has no host for any actor in fresh memory', () => {
   const table = new HomeTable(allocateHomeTable(5));
   assert.is(table.count, 5);
   for (let index = 0; index < 5; index++) assert.is(table.home(index), NO_THREAD);
@@ -29,7 +29,7 @@ homes('finds each actor where it has moved last, through every view', () => {
   );
 });
 
-homes('tells one stay from another, on the same thread', () => {
+homes('distinguishes two placements on the same thread', () => {
   const table = new HomeTable(allocateHomeTable(2));
   assert.is(table.stay(0, NO_THREAD + 1), 0);
   table.move(0, 5);
@@ -45,9 +45,9 @@ homes('tells one stay from another, on the same thread', () => {
   assert.is(table.home(0), 1, 'the count wraps, the thread stays');
 });
 
-homes('takes threads only', () => {
+homes('accepts only valid thread indexes', () => {
   const table = new HomeTable(allocateHomeTable(1));
-  assert.throws(() => table.move(0, -2), /a home is a thread/);
+  assert.throws(() => table.move(0, -2), /a host must be a valid thread/);
   assert.is(table.home(0), NO_THREAD);
 });
 

@@ -35,7 +35,10 @@ export class HomeTable {
   }
 
   move(index: number, thread: ThreadIndex): void {
-    assert(thread >= NO_THREAD && thread < THREAD_MASK, 'a host must be a valid thread index or NO_THREAD');
+    assert(
+      thread >= NO_THREAD && thread < THREAD_MASK,
+      'a host must be a valid thread index or NO_THREAD',
+    );
     // The count wraps after about a million moves, far more than can happen between two checks.
     for (;;) {
       const seen = Atomics.load(this.#words, index);

@@ -13,14 +13,14 @@ import { WORD_BYTES } from './words.ts';
 const THREAD = 0;
 const LATEST_MS = 8000;
 /**
- * A sleep that nothing ends takes 500 ms. So many of them in a row would be over LATEST_MS: who
- * comes through all in time was woken.
+ * An uninterrupted sleep lasts 500 ms, so this many would exceed LATEST_MS. A test that finishes in time
+ * therefore proves that the thread was woken.
  */
 const SLEEPS = 20;
 
 const idle = suite('idle');
 
-/** Does nothing unless told; notes what happens to it. */
+/** A Duty that is idle by default, and records the calls that it receives. */
 class TestDuty implements Duty {
   turns = 0;
   rests = 0;
@@ -28,7 +28,7 @@ class TestDuty implements Duty {
   asleep = false;
   stopped = false;
   yieldsAfterWork = (): boolean => false;
-  /** What a turn does; true when it was work. */
+  /** The body of a poll. Returns true if it did any work. */
   work = (): boolean => false;
   timerMs = Number.POSITIVE_INFINITY;
   onRest = (): void => {};
@@ -68,7 +68,7 @@ function fresh(): Bench {
   return { buffer, threads, loop: new Idle(threads, THREAD), duty: new TestDuty() };
 }
 
-/** Settles at the `rest`-th rest of the duty. */
+/** Resolves when the duty goes to sleep for the `rest`-th time. */
 function atRest(duty: TestDuty, rest: number): Promise<void> {
   return within(
     LATEST_MS,
@@ -88,7 +88,7 @@ function drive(loop: Idle, duty: Duty, done: () => boolean): void {
   assert.ok(done(), 'drive() ends');
 }
 
-/** Ends run() and settles when it has ended. */
+/** Stops run(), and resolves when it has stopped. */
 async function stop({ threads, loop, duty }: Bench): Promise<void> {
   duty.stopped = true;
   const latest = performance.now() + LATEST_MS;
@@ -99,7 +99,7 @@ async function stop({ threads, loop, duty }: Bench): Promise<void> {
   }
 }
 
-/** Rings whenever the shared word of rests has grown, SLEEPS times; then sets the other word. */
+/** Rings the doorbell each time the shared sleep count increases, SLEEPS times, and then sets a flag. */
 const RINGER = `
 const { workerData } = require('node:worker_threads');
 import(workerData.module).then(({ ThreadTable }) => {
@@ -113,7 +113,7 @@ import(workerData.module).then(({ ThreadTable }) => {
 });
 `;
 
-/** A worker that rings, and a duty that tells it of every rest and whose work is the other word. */
+/** Starts the RINGER worker, and makes the duty report each sleep to it and poll its flag. */
 function ringer({ buffer, duty }: Bench): { worker: Worker; rung: () => boolean } {
   const shared = new SharedArrayBuffer(2 * WORD_BYTES);
   const words = new Int32Array(shared);
@@ -136,13 +136,13 @@ idle('drives a duty until it is done', () => {
   assert.is(duty.rests, 0, 'it does not rest while there is work');
 });
 
-idle('takes no turn when it is done already', () => {
+idle('does not poll if it is already done', () => {
   const { loop, duty } = fresh();
   drive(loop, duty, () => true);
   assert.is(duty.turns, 0);
 });
 
-idle('rests while it drives without work', () => {
+idle('sleeps in drive() when there is no work', () => {
   const { loop, duty, threads } = fresh();
   duty.timerMs = 1;
   drive(loop, duty, () => duty.rests > 0);
@@ -154,10 +154,10 @@ idle('rests while it drives without work', () => {
   assert.is(threads.prepareToSleep(THREAD), heard, 'it is left awake');
 });
 
-idle('sees at its last look what came in while it announced its rest', () => {
+idle('finds work that arrives while it marks itself as sleeping', () => {
   const { loop, duty, threads } = fresh();
   let done = false;
-  // A ring is heard from the announcement on; the work shows up in the turn after it.
+  // The work arrives just as the thread marks itself as sleeping, so only the last poll finds it.
   const prepareToSleep = threads.prepareToSleep.bind(threads);
   threads.prepareToSleep = (thread) => {
     duty.work = () => {
@@ -170,7 +170,7 @@ idle('sees at its last look what came in while it announced its rest', () => {
   assert.is(duty.rests, 0);
 });
 
-idle('drives on when another thread rings', async () => {
+idle('resumes drive() when another thread rings', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   const { worker, rung } = ringer(bench);
@@ -182,14 +182,14 @@ idle('drives on when another thread rings', async () => {
   }
 });
 
-idle('drives on when a timer is due', () => {
+idle('resumes drive() when a timer is due', () => {
   const { loop, duty } = fresh();
   duty.timerMs = 1;
   const done = (): boolean => duty.rests >= SLEEPS;
   drive(loop, duty, done);
 });
 
-idle('runs on the event loop, once, until the duty does not want it any more', async () => {
+idle('runs a single loop on the event loop until the duty stops it', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   assert.is(loop.running, false);
@@ -220,7 +220,7 @@ idle('may run again after it has ended', async () => {
   await stop(bench);
 });
 
-idle('takes no turn while it rests', async () => {
+idle('does not poll while it sleeps', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   loop.run(duty);
@@ -235,7 +235,7 @@ idle('takes no turn while it rests', async () => {
   await stop(bench);
 });
 
-idle('wakes from each rest when another thread rings', async () => {
+idle('wakes from each sleep when another thread rings', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   const { worker, rung } = ringer(bench);
@@ -255,7 +255,7 @@ idle('wakes from each rest when another thread rings', async () => {
   }
 });
 
-idle('wakes from each rest when a timer is due', async () => {
+idle('wakes from each sleep when a timer is due', async () => {
   const bench = fresh();
   bench.duty.timerMs = 1;
   bench.loop.run(bench.duty);
@@ -263,7 +263,7 @@ idle('wakes from each rest when a timer is due', async () => {
   await stop(bench);
 });
 
-idle('lets other code of the thread go first after work, where the duty says so', async () => {
+idle('yields to the event loop after work if the duty asks for that', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   const order: string[] = [];
@@ -280,12 +280,12 @@ idle('lets other code of the thread go first after work, where the duty says so'
   await stop(bench);
 });
 
-idle('gives the event loop its turns while there is work without end', async () => {
+idle('yields to the event loop during continuous work', async () => {
   const bench = fresh();
   const { loop, duty } = bench;
   duty.work = () => true;
   loop.run(duty);
-  // The first timer may come before the first turn.
+  // The first timer may fire before the first poll.
   for (let timer = 0; timer < 3; timer++) {
     const fired = new Promise((resolve) => setTimeout(resolve, 1));
     await within(LATEST_MS, 'a timer of the thread', fired);
@@ -295,25 +295,22 @@ idle('gives the event loop its turns while there is work without end', async () 
   await stop(bench);
 });
 
-idle(
-  'gives the core away while it waits, where more threads are busy than there are cores',
-  async () => {
-    const cores = availableParallelism();
-    const threads = new ThreadTable(allocateThreadTable(cores + 2));
-    for (let other = 1; other < cores + 2; other++) threads.setTurning(other, true);
-    const [loop, duty] = [new Idle(threads, THREAD), new TestDuty()];
-    loop.run(duty);
-    await atRest(duty, 1);
-    // Who spins takes thousands of turns until then; a slow machine makes them fewer, not more.
-    assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
-    duty.turns = 0;
-    drive(loop, duty, () => duty.rests > 1);
-    assert.ok(duty.turns < 500, `${duty.turns} turns until it sleeps in drive()`);
-    await stop({ buffer: new SharedArrayBuffer(0), threads, loop, duty });
-  },
-);
+idle('frees its core while it waits, for machines with more busy threads than cores', async () => {
+  const cores = availableParallelism();
+  const threads = new ThreadTable(allocateThreadTable(cores + 2));
+  for (let other = 1; other < cores + 2; other++) threads.setTurning(other, true);
+  const [loop, duty] = [new Idle(threads, THREAD), new TestDuty()];
+  loop.run(duty);
+  await atRest(duty, 1);
+  // Spinning would make thousands of polls by then. A slow machine only lowers the number.
+  assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
+  duty.turns = 0;
+  drive(loop, duty, () => duty.rests > 1);
+  assert.ok(duty.turns < 500, `${duty.turns} turns until it sleeps in drive()`);
+  await stop({ buffer: new SharedArrayBuffer(0), threads, loop, duty });
+});
 
-idle('is still rung for run() after drive() has turned in between', async () => {
+idle('still wakes run() after drive() has polled in between', async () => {
   const bench = fresh();
   const { loop, duty, threads, buffer } = bench;
   const doorbell = (THREAD_TABLE_HEADER_BYTES + DOORBELL_OFFSET) / WORD_BYTES;

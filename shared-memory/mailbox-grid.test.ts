@@ -16,7 +16,7 @@ function freshGrid(sizes: GridSizes): MailboxGrid {
   return new MailboxGrid(new SharedArrayBuffer(gridBytesFor(sizes)), sizes);
 }
 
-/** Ordered pairs of threads that can talk. */
+/** Returns the ordered pairs of threads that are connected. */
 function pairsOf(grid: MailboxGrid, threads: number): [from: number, to: number][] {
   const pairs: [number, number][] = [];
   for (let from = 0; from < threads; from++) {
@@ -35,7 +35,7 @@ mailboxGrid('connects every two threads of which one hosts actors', () => {
   assert.equal(connected(3), [0, 1]);
 });
 
-mailboxGrid('has no end for two threads that do not talk', () => {
+mailboxGrid('has no mailbox between two client threads', () => {
   const grid = freshGrid(sizesOf(1, 4));
   for (const [from, to] of [
     [2, 3],
@@ -43,8 +43,8 @@ mailboxGrid('has no end for two threads that do not talk', () => {
     [0, 0],
     [2, 2],
   ]) {
-    assert.throws(() => grid.sender(from, to), /talk to each other/);
-    assert.throws(() => grid.receiver(from, to), /talk to each other/);
+    assert.throws(() => grid.sender(from, to), /must be connected/);
+    assert.throws(() => grid.receiver(from, to), /must be connected/);
   }
 });
 
@@ -109,10 +109,10 @@ mailboxGrid('fits its buffer, and needs all of it', () => {
   const bytes = gridBytesFor(sizes);
   assert.is(bytes, 2 * 2 * 3 * mailboxBytesFor(RING_WORDS));
   const tooSmall = new SharedArrayBuffer(bytes - 4);
-  assert.throws(() => new MailboxGrid(tooSmall, sizes), /holds every ring/);
+  assert.throws(() => new MailboxGrid(tooSmall, sizes), /large enough for every ring/);
 });
 
-mailboxGrid('wants rings that start on a cache line', () => {
+mailboxGrid('requires rings that start on a cache line', () => {
   assert.throws(() => gridBytesFor({ ...sizesOf(1, 2), ringWords: 8 }), /cache line/);
 });
 

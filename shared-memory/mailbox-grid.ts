@@ -28,7 +28,10 @@ export class MailboxGrid {
   readonly #sizes: GridSizes;
 
   constructor(buffer: SharedArrayBuffer, sizes: GridSizes) {
-    assert(buffer.byteLength >= gridBytesFor(sizes), 'the buffer must be large enough for every ring');
+    assert(
+      buffer.byteLength >= gridBytesFor(sizes),
+      'the buffer must be large enough for every ring',
+    );
     this.#words = new Int32Array(buffer);
     this.#sizes = sizes;
   }

@@ -16,7 +16,7 @@ const STEPS = 500;
 
 console.log(`seed ${SEED}; again with: SEED=${SEED} node dist/shared-memory/mailbox.fuzz.test.js`);
 
-/** Whole numbers below `limit`, the same for the same seed (mulberry32). */
+/** Returns a seeded generator (mulberry32) of integers below `limit`. */
 function randomFrom(seed: number): (limit: number) => number {
   let state = seed | 0;
   return (limit) => {

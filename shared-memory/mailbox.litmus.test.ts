@@ -7,7 +7,7 @@ const ROUNDS = 200_000;
 
 const mailboxLitmus = suite('mailbox, on two threads');
 
-mailboxLitmus('never lets a receiver fall asleep over a record without a ring', async () => {
+mailboxLitmus('never lets a receiver sleep through a published record', async () => {
   const tally = await runLitmus('doorbell: publish or sleep', ROUNDS);
   const problems = findProblems(tally, {
     'sender sees awake, receiver sees record': 'acceptable: the receiver does not sleep',
@@ -19,7 +19,7 @@ mailboxLitmus('never lets a receiver fall asleep over a record without a ring', 
 });
 
 mailboxLitmus('would find the lost wake-up if there were one', async () => {
-  // The same program with plain accesses; processors do let both stores wait in their buffers.
+  // The same program without atomics. Processors do delay both stores in their store buffers.
   const overtaken = (tally: LitmusTally): boolean => tally.has('0 0');
   const tally = await runLitmus('plain store, then load', ROUNDS, overtaken);
   const problems = findProblems(tally, {

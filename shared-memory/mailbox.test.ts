@@ -17,9 +17,9 @@ import { lengthOfRecord, type MailboxStress } from './testing/mailbox-stress-wor
 import { WORD_BYTES } from './words.ts';
 
 const RING_WORDS = 16;
-/** A longer one may find no place in an empty ring: the rest up to the end is skipped. */
+/** A longer record might not fit even in an empty ring, because records do not wrap around. */
 const LENGTH_MAX = RING_WORDS / 2;
-/** Both mailboxes of a test lie behind something else. */
+/** The mailboxes of these tests start at a non-zero offset. */
 const OFFSET = 128;
 const FIRST_WORD = (OFFSET + MAILBOX_HEADER_BYTES) / WORD_BYTES;
 
@@ -44,7 +44,10 @@ function endsOn(words: Int32Array, ringWords = RING_WORDS): Omit<Ends, 'words'> 
   return { sender, receiver: new MailboxReceiver(words, OFFSET, ringWords) };
 }
 
-/** Sends a record whose words are its length, then `first`, first + 1, ...; false: no room. */
+/**
+ * Sends a record that contains its length, `first`, first + 1, and so on. Returns false if the ring is
+ * full.
+ */
 function send({ words, sender }: Ends, length: number, first: number): boolean {
   const index = sender.claim(length);
   if (index === NO_RECORD) return false;
@@ -101,7 +104,7 @@ mailbox('uses the ring up to its last word', () => {
   assert.is(ends.receiver.next(), NO_RECORD);
 });
 
-mailbox('answers NO_RECORD when the ring is full, and changes nothing', () => {
+mailbox('returns NO_RECORD when the ring is full, and changes nothing', () => {
   const ends = mailboxAt();
   while (send(ends, 5, 1));
   ends.sender.publish();
@@ -114,7 +117,7 @@ mailbox('answers NO_RECORD when the ring is full, and changes nothing', () => {
   assert.is(ends.sender.claim(1), NO_RECORD);
 });
 
-mailbox('has room again only after release', () => {
+mailbox('has free space again only after release', () => {
   const ends = mailboxAt();
   while (send(ends, 4, 1));
   ends.sender.publish();
@@ -128,7 +131,7 @@ mailbox('has room again only after release', () => {
   assert.not(send(ends, 1, 2));
 });
 
-mailbox('takes every length up to half the ring at every place of an empty one', () => {
+mailbox('accepts every length up to half the ring at every offset of an empty ring', () => {
   for (let place = 0; place < RING_WORDS; place++) {
     for (let length = 1; length <= LENGTH_MAX; length++) {
       const ends = mailboxAt(place);
@@ -144,7 +147,7 @@ for (const [name, start] of [
   ['2^31', 0x7fff_ffff - 20],
   ['2^32', -20],
 ] as const) {
-  mailbox(`goes on when its counters pass ${name}`, () => {
+  mailbox(`continues when its counters pass ${name}`, () => {
     const ends = mailboxAt(start);
     for (let sent = 0; sent < 40; sent++) {
       const length = 1 + (sent % LENGTH_MAX);
@@ -168,7 +171,7 @@ for (const [name, start] of [
   });
 }
 
-mailbox('shows a new pair of ends only what the dead ones published and left', () => {
+mailbox('shows new ends only the records that were published and not released', () => {
   const ends = mailboxAt(5);
   for (const first of [10, 20, 30]) send(ends, 3, first);
   ends.sender.publish();
@@ -186,7 +189,7 @@ mailbox('shows a new pair of ends only what the dead ones published and left', (
   assert.equal(receive(heirs), [40]);
 });
 
-mailbox('refuses a ring that is no power of two, and a record that leaves the ring', () => {
+mailbox('rejects a ring size that is not a power of two, and a record outside the ring', () => {
   const words = new Int32Array(4096);
   assert.throws(() => new MailboxSender(words, 0, 48), /power of two/);
   const ends = mailboxAt();
@@ -221,7 +224,7 @@ async function verifyAll(receiver: MailboxReceiver, stress: MailboxStress): Prom
     const index = receiver.next();
     if (index === NO_RECORD) {
       receiver.release();
-      // A while on this core, then a sleep in which the sender may have it.
+      // Poll for a while, and then sleep so that the sender can use this core.
       if (++looks % 100 === 0) await sleep(1);
       else await new Promise(setImmediate);
       continue;

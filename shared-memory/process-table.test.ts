@@ -12,7 +12,7 @@ const processTable = suite('process table');
 
 const HIGHEST = PROCESS_NUMBERS - 1;
 
-processTable('has those that live now, how many they are, and the highest there ever was', () => {
+processTable('reports the live processes, their count, and the highest number ever seen', () => {
   const buffer = allocateProcessTable();
   const [gateway, thread] = [new ProcessTable(buffer), new ProcessTable(buffer)];
   assert.equal([thread.count(), thread.highest()], [0, 0]);
@@ -52,7 +52,7 @@ const LIVING = [
   [14, 3],
 ] as const;
 
-processTable('a thread that was never mentioned lives', () => {
+processTable('a thread that no report covers is alive', () => {
   const { say, lifeOf } = tables();
   say([1, 14, LIVING], [2]);
   assert.is(lifeOf(1, 15), 'alive', 'it may have come since');
@@ -68,7 +68,7 @@ processTable('a session has ended if its thread has had another since', () => {
   assert.is(lifeOf(1, 11, 4095), 'ended', 'numbers wrap');
 });
 
-processTable('what processes say takes the place of what they have said', () => {
+processTable('a new report replaces the previous one', () => {
   const { say, lifeOf } = tables();
   say([1, 14, LIVING], [2, 14, LIVING]);
   assert.equal([lifeOf(1, 12), lifeOf(2, 14, 3)], ['dead', 'alive']);
@@ -76,7 +76,7 @@ processTable('what processes say takes the place of what they have said', () => 
   assert.equal([lifeOf(1, 12), lifeOf(2, 14, 3)], ['alive', 'dead']);
 });
 
-processTable('a process whose threads find no room lives with all of them', () => {
+processTable('all threads of a process count as alive if its report does not fit', () => {
   const { say, lifeOf } = tables();
   const many = Array.from({ length: 20_000 }, (_, i) => [i + 10, 0] as const);
   say([1, 20_010, many], [2, 20_010, many], [3, 14, LIVING]);

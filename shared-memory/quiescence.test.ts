@@ -43,7 +43,7 @@ quiescence('does not wait for the next operation of the same thread', () => {
   assert.ok(wait.passed());
 });
 
-quiescence('stays passed until it begins anew', () => {
+quiescence('stays passed until begin() is called again', () => {
   const [wait, table] = fresh();
   wait.begin();
   assert.ok(wait.passed());
@@ -86,7 +86,7 @@ quiescence('waits again from now when it is begun again', () => {
   assert.ok(wait.passed());
 });
 
-quiescence('passes exactly when the operations of the beginning have ended', () => {
+quiescence('passes exactly when the flights at the time of begin() have ended', () => {
   const anyThread = fc.nat(THREADS - 1);
   const anyStep = fc.tuple(fc.constantFrom('toggle', 'toggle', 'begin', 'look'), anyThread);
   fc.assert(

@@ -1,4 +1,4 @@
-/** Timers and clocks stay Node's own, whether fakes come before this module is loaded or after it. */
+/** Checks that the real timers and clocks are used, whether fakes are installed before or after loading. */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { install } from '@sinonjs/fake-timers';
@@ -18,7 +18,7 @@ async function loadedNow(): Promise<typeof loadedBefore> {
 const realTime = suite('real time');
 
 for (const when of ['before', 'after'] as const) {
-  realTime(`goes on where fakes are installed ${when} it is loaded`, async () => {
+  realTime(`uses real time if fakes are installed ${when} it is loaded`, async () => {
     const clock = install();
     try {
       const real = when === 'after' ? loadedBefore : await loadedNow();
@@ -54,7 +54,7 @@ async function check(real: typeof loadedBefore): Promise<void> {
       cleared = true;
     }, 2);
     real.clearTimeout(timer);
-    // Cleared for good.
+    // ref() must not revive a cleared timer.
     timer.ref();
   });
   await new Promise((done) => real.setTimeout(done, 10));

@@ -70,7 +70,7 @@ sequencer('serves the epochs above the sealed one, once built', () => {
   assert.ok(memory.serves(3));
 });
 
-sequencer('serves no thread from the demand for a build to the build', () => {
+sequencer('serves no thread between requireBuild() and the build', () => {
   const memory = fresh();
   memory.setBuilt(1);
   memory.requireBuild(3);
@@ -113,7 +113,7 @@ sequencer('has one owner at a time', () => {
   assert.ok(other.tryLock(8));
 });
 
-sequencer('keeps the lock of a dead owner until it is broken in its name', () => {
+sequencer('keeps the lock of a dead owner until it is broken with that incarnation', () => {
   const memory = fresh();
   assert.not(memory.breakLock(7), 'the lock is free');
   memory.tryLock(7);
@@ -124,7 +124,7 @@ sequencer('keeps the lock of a dead owner until it is broken in its name', () =>
   assert.not(memory.breakLock(7), 'twice');
 });
 
-sequencer('no thread enters again once the log is elsewhere', () => {
+sequencer('stays locked forever after the log is migrated', () => {
   const memory = fresh();
   memory.tryLock(7);
   memory.lockForEver();
@@ -133,7 +133,7 @@ sequencer('no thread enters again once the log is elsewhere', () => {
   assert.not(memory.tryLock(8));
 });
 
-sequencer('keeps every word apart from the others', () => {
+sequencer('stores every field in a separate word', () => {
   const memory = fresh();
   const words = [
     () => memory.sealedEpoch(),
@@ -193,7 +193,7 @@ sequencer('keeps the latest K positions of a stream, latest first', () => {
   }
 });
 
-sequencer('takes positions as they are told', () => {
+sequencer('stores the given stream positions', () => {
   const memory = fresh();
   const record = add(memory, 1, 10, 20, 30);
   memory.setStreamPositions(record, new Float64Array([2 ** 40, 7, -1, -1]));
@@ -204,7 +204,7 @@ sequencer('takes positions as they are told', () => {
   assert.equal(positionsOf(memory, record), [5, 4, 3, 2], 'K at most');
 });
 
-sequencer('has room for as many streams as it was given', () => {
+sequencer('has capacity for the configured number of streams', () => {
   for (const streamsMax of [1, 2, 3, 48, 100]) {
     const memory = fresh(streamsMax);
     for (let stream = 0; stream < streamsMax; stream++) {
@@ -218,7 +218,7 @@ sequencer('has room for as many streams as it was given', () => {
   }
 });
 
-sequencer('tells streams apart that share a bucket', () => {
+sequencer('distinguishes streams that share a bucket', () => {
   const memory = fresh(3);
   // Four buckets: of any nine streams, three start at the same one.
   for (let first = 0; first < 100; first++) {
@@ -233,22 +233,19 @@ sequencer('tells streams apart that share a bucket', () => {
   }
 });
 
-sequencer(
-  'gives unknown and new streams the end of what is not covered as earlier position',
-  () => {
-    const memory = fresh();
-    assert.is(memory.firstEarlier(), -1);
-    assert.equal(positionsOf(memory, add(memory, 1)), NONE);
-    memory.resetStreams(2 ** 35);
-    assert.is(memory.firstEarlier(), 2 ** 35 - 1);
-    const record = add(memory, 1);
-    assert.equal(positionsOf(memory, record), [2 ** 35 - 1, -1, -1, -1]);
-    grant(memory, 1, 2 ** 35 + 4);
-    assert.equal(positionsOf(memory, record), [2 ** 35 + 4, 2 ** 35 - 1, -1, -1]);
-    memory.resetStreams(1);
-    assert.equal(positionsOf(memory, add(memory, 1)), [0, -1, -1, -1]);
-  },
-);
+sequencer('starts unknown and new streams at the position before the history start', () => {
+  const memory = fresh();
+  assert.is(memory.firstEarlier(), -1);
+  assert.equal(positionsOf(memory, add(memory, 1)), NONE);
+  memory.resetStreams(2 ** 35);
+  assert.is(memory.firstEarlier(), 2 ** 35 - 1);
+  const record = add(memory, 1);
+  assert.equal(positionsOf(memory, record), [2 ** 35 - 1, -1, -1, -1]);
+  grant(memory, 1, 2 ** 35 + 4);
+  assert.equal(positionsOf(memory, record), [2 ** 35 + 4, 2 ** 35 - 1, -1, -1]);
+  memory.resetStreams(1);
+  assert.equal(positionsOf(memory, add(memory, 1)), [0, -1, -1, -1]);
+});
 
 sequencer('forgets every stream on a reset, and uses its memory again', () => {
   const memory = fresh(6);
@@ -257,7 +254,7 @@ sequencer('forgets every stream on a reset, and uses its memory again', () => {
   assert.is(memory.streamsKnown, 0);
   assert.ok(memory.hasRoomFor(6));
   for (let stream = 0; stream < 6; stream++) assert.is(memory.findStream(stream, false), -1);
-  // The same streams in another order: records of old get buckets of others.
+  // Add the same streams in another order, so that old records get different buckets.
   const again = [5, 3, 1, 0, 2, 4];
   for (const [record, stream] of again.entries()) {
     assert.is(memory.findStream(stream, true), record);
@@ -268,13 +265,13 @@ sequencer('forgets every stream on a reset, and uses its memory again', () => {
   }
 });
 
-sequencer('believes in no bucket of an adding that was not finished', () => {
+sequencer('ignores the bucket of a stream that was only partly added', () => {
   const buffer = allocateSequencer({ backpointers: K, streamsMax: 6 });
   const index = new Int32Array(buffer, STREAM_INDEX_OFFSET, CACHE_LINE_BYTES / 4);
   const memory = new SequencerMemory(buffer);
   add(memory, 1, 10);
   const known = index.slice();
-  // As after a death before the count: any bucket may name the record that comes next.
+  // Simulate a death before the count was stored: any bucket may refer to the next record.
   for (let bucket = 0; bucket < 8; bucket++) {
     if (known[bucket] !== 0) continue;
     index[bucket] = 2;
@@ -294,7 +291,7 @@ type Step =
   | { readonly kind: 'set'; readonly stream: number; readonly positions: readonly number[] }
   | { readonly kind: 'reset'; readonly historyStart: number };
 
-/** Few streams, so that they meet; every magnitude, so that every bit of the hash counts. */
+/** Few streams, so that they collide, and ids of every magnitude, so that every bit of the hash matters. */
 const anyStream = fc
   .tuple(fc.constantFrom(0, 8, 16, 24), fc.integer({ min: -3, max: 6 }))
   .map(([shift, id]) => id << shift);
@@ -325,7 +322,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** What the memory has to say, kept in a Map whose order is that of the records. */
+/** The expected stream state, in a Map whose order matches the order of the records. */
 class Model {
   readonly streams = new Map<number, number[]>();
   readonly streamsMax: number;
@@ -367,7 +364,7 @@ function take(memory: SequencerMemory, model: Model, step: Step): void {
   }
 }
 
-sequencer('does what a Map does, whatever the order', () => {
+sequencer('behaves like a Map for any sequence of operations', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 14 }),

@@ -86,4 +86,7 @@ export type SlotOutcome = (typeof SlotOutcome)[keyof typeof SlotOutcome];
 
 assert(SlotWord.UNWRITTEN === 0, 'a zero-filled slot must be unwritten');
 assert(UNIT_HEADER_BYTES % CACHE_LINE_BYTES === 0, 'the chunk table must start on a cache line');
-assert(UNIT_HEADER_BYTES >> REFERENCE_SHIFT >= FIRST_REFERENCE, 'references must not collide with slot states');
+assert(
+  UNIT_HEADER_BYTES >> REFERENCE_SHIFT >= FIRST_REFERENCE,
+  'references must not collide with slot states',
+);

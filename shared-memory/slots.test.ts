@@ -12,7 +12,7 @@ function freshSlots(): Slots {
   return new UnitMemory(allocateUnit(unitSizes(256 * 1024, 4096))).slots;
 }
 
-/** Slots whose watermark and reclaimed limit stand at `address`. */
+/** Returns slots whose watermark and reclaimed limit are `address`. */
 function slotsAt(address: number): Slots {
   const unit = freshSlots();
   unit.raiseWatermark(address);
@@ -20,7 +20,7 @@ function slotsAt(address: number): Slots {
   return unit;
 }
 
-/** Runs `work`, and `other` in the midst of it: after the atomic load number `moment` (from 0). */
+/** Runs `work`, and interrupts it with `other` after its atomic load number `moment` (counted from 0). */
 function withAfterLoad<T>(moment: number, other: () => void, work: () => T): T {
   const load = Atomics.load;
   let loads = 0;
@@ -61,7 +61,7 @@ slots('do not overwrite a written slot', () => {
   assert.is(unit.look(3), SlotOutcome.WRITTEN);
 });
 
-slots('do not write over junk, which takes no second junk either', () => {
+slots('reject a write or a second fill of a junk slot', () => {
   const unit = freshSlots();
   assert.is(unit.tryJunk(3), SlotOutcome.OK);
   assert.is(unit.tryWrite(3, REFERENCE), SlotOutcome.JUNK);
@@ -69,7 +69,7 @@ slots('do not write over junk, which takes no second junk either', () => {
   assert.is(unit.look(3), SlotOutcome.JUNK);
 });
 
-slots('forget a value or junk for ever', () => {
+slots('trim a value or junk permanently', () => {
   const unit = freshSlots();
   unit.tryWrite(1, REFERENCE);
   unit.tryJunk(2);
@@ -82,20 +82,20 @@ slots('forget a value or junk for ever', () => {
   }
 });
 
-slots('have nothing to forget where nothing was decided', () => {
+slots('do not trim an undecided address', () => {
   const unit = freshSlots();
   assert.is(unit.tryTrim(5), SlotOutcome.UNWRITTEN);
   assert.is(unit.tryTrim(unit.count), SlotOutcome.UNWRITTEN);
   assert.is(unit.tryWrite(5, REFERENCE), SlotOutcome.OK);
 });
 
-slots('refuse a reference that looks like a state', () => {
+slots('reject a reference that equals a slot state', () => {
   const unit = freshSlots();
-  assert.throws(() => unit.tryWrite(0, SlotWord.TRIMMED), /no state word/);
+  assert.throws(() => unit.tryWrite(0, SlotWord.TRIMMED), /not be a slot state/);
   assert.is(unit.tryWrite(0, FIRST_REFERENCE), SlotOutcome.OK);
 });
 
-slots('refuse every address below the watermark', () => {
+slots('reject every address below the watermark', () => {
   const unit = freshSlots();
   unit.tryWrite(1, REFERENCE);
   unit.raiseWatermark(4);
@@ -172,7 +172,7 @@ slots('are reclaimed across the end of the array, and only up to the watermark',
   assert.is(unit.look(start + 4), SlotOutcome.WRITTEN);
 });
 
-slots('let the trimmed run end behind its last trimmed address', () => {
+slots('end the trimmed run after its last trimmed address', () => {
   const unit = freshSlots();
   assert.is(unit.trimmedRunEnd(), 0);
   unit.tryWrite(0, REFERENCE);
@@ -186,12 +186,12 @@ slots('let the trimmed run end behind its last trimmed address', () => {
   assert.is(unit.trimmedRunEnd(), 3);
 });
 
-slots('let leading junk start no trimmed run', () => {
+slots('do not start a trimmed run with leading junk', () => {
   const unit = freshSlots();
   unit.tryJunk(0);
   unit.tryJunk(1);
   assert.is(unit.trimmedRunEnd(), 0);
-  // Address 2 is a hole: what is trimmed behind it waits.
+  // Address 2 is a hole, so the trimmed address after it is not part of the run.
   unit.tryJunk(3);
   unit.tryTrim(3);
   assert.is(unit.trimmedRunEnd(), 0);
@@ -206,7 +206,7 @@ slots('end the trimmed run at the address limit when all is trimmed', () => {
   assert.is(unit.trimmedRunEnd(), 7 + unit.count);
 });
 
-slots('tell a trimmed address from one that does not fit, also above all slots', () => {
+slots('distinguish a trimmed address from one that does not fit, even above all slots', () => {
   const unit = freshSlots();
   const beyond = 3 * unit.count;
   assert.is(unit.tryWrite(beyond, REFERENCE), SlotOutcome.FULL);
@@ -282,7 +282,7 @@ slots('keep the sealed epoch, and never lower it', () => {
   assert.is(unit.sealedEpoch(), 4);
 });
 
-slots('forget an address for ever, whatever is there, or nothing yet', () => {
+slots('forget an address permanently, whether or not it is written', () => {
   const unit = freshSlots();
   unit.tryWrite(1, REFERENCE);
   unit.tryJunk(2);
@@ -297,7 +297,7 @@ slots('forget an address for ever, whatever is there, or nothing yet', () => {
   assert.is(unit.trimmedRunEnd(), 3);
 });
 
-slots('forget nothing beyond the window, and below the watermark it is done already', () => {
+slots('forget nothing beyond the address limit, and succeed below the watermark', () => {
   const unit = slotsAt(8);
   assert.is(unit.forget(8 + unit.count), SlotOutcome.FULL);
   assert.is(unit.writtenLimit(), 8);
@@ -305,7 +305,7 @@ slots('forget nothing beyond the window, and below the watermark it is done alre
   assert.is(unit.look(7), SlotOutcome.TRIMMED);
 });
 
-slots('forget a value that comes in between', () => {
+slots('forget a value that is written concurrently', () => {
   const unit = freshSlots();
   const { compareExchange } = Atomics;
   Atomics.compareExchange = ((cells: Int32Array, ...words: [number, number, number]): number => {
@@ -348,7 +348,7 @@ slots('keep the highest of racing seals, whichever comes last', () => {
   assert.is(unit.sealedEpoch(), 9, 'a lower seal in between does not lose a higher one');
 });
 
-slots('owe a reclaim from the trim until it is done', () => {
+slots('report a pending reclaim from the trim until the reclaim', () => {
   const unit = freshSlots();
   assert.not(unit.owesReclaim);
   unit.raiseWatermark(3);
@@ -359,7 +359,7 @@ slots('owe a reclaim from the trim until it is done', () => {
   assert.not(unit.owesReclaim);
 });
 
-/** Wipes of units in every state: where they stood before, and where they begin anew. */
+/** Wipes from various states: the watermark before the wipe, and the watermark after it. */
 for (const [before, after] of [
   [0, 0],
   [0, 1000],
@@ -389,7 +389,7 @@ for (const [before, after] of [
   });
 }
 
-slots('are unwritten after a wipe that died anywhere and is done again', () => {
+slots('are unwritten after a wipe that was interrupted anywhere and then repeated', () => {
   const { store } = Atomics;
   for (let survives = 0; survives < 3; survives++) {
     const unit = slotsAt(100);

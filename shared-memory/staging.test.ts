@@ -18,7 +18,7 @@ function freshUnit(): UnitMemory {
   return new UnitMemory(allocateUnit(SIZES));
 }
 
-staging('hands out bytes one behind the other', () => {
+staging('allocates bytes consecutively', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   const first = anne.take(64);
@@ -33,7 +33,7 @@ staging('gives two threads bytes of different chunks', () => {
   assert.is.not(chunks.chunkOf(anne.take(64)), chunks.chunkOf(berta.take(64)));
 });
 
-staging('announces bytes as used before it hands them out', () => {
+staging('marks bytes as used before it returns them', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   for (const bytes of [8, 4088, 8, 5000, 7000]) {
@@ -52,7 +52,7 @@ staging('fills a chunk to its last byte', () => {
   assert.is(chunks.chunkOf(anne.take(8)), chunks.chunkOf(first) + 1);
 });
 
-staging('uses every chunk, and then says 0', () => {
+staging('uses every chunk, and then returns 0', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   for (let taken = 0; taken < 4; taken++) assert.is.not(anne.take(SIZES.chunkBytes), 0);
@@ -60,7 +60,7 @@ staging('uses every chunk, and then says 0', () => {
   assert.is(chunks.freeCount(), 0);
 });
 
-staging('goes on in its chunk after an entry that found no room', () => {
+staging('continues in its chunk after an entry that did not fit', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   for (let taken = 0; taken < 3; taken++) anne.take(SIZES.chunkBytes);
@@ -69,7 +69,7 @@ staging('goes on in its chunk after an entry that found no room', () => {
   assert.is(anne.take(64), offset + 64);
 });
 
-staging('gives its chunk back when the unit is full, once its entries are settled', () => {
+staging('retires its chunk when the unit is full, once its entries are settled', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   const [first] = [0, 1, 2, 3].map(() => anne.take(SIZES.chunkBytes));
@@ -94,7 +94,7 @@ staging('keeps a chunk leased while an entry of it is not settled', () => {
   assert.is(chunks.reclaim(Number.MAX_SAFE_INTEGER), 1);
 });
 
-staging('gives back at close what is settled, and the rest when it is', () => {
+staging('retires settled chunks on leave(), and the others once they are settled', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   const offset = anne.take(64);
@@ -108,7 +108,7 @@ staging('gives back at close what is settled, and the rest when it is', () => {
   assert.is(chunks.freeCount(), 4);
 });
 
-staging('takes nothing away from a full unit by attempts that are not published', () => {
+staging('consumes no space in a full unit for attempts that are not published', () => {
   const { chunks } = freshUnit();
   const anne = new Staging(chunks, ANNE);
   for (let attempt = 0; attempt < 100; attempt++) {
@@ -119,7 +119,7 @@ staging('takes nothing away from a full unit by attempts that are not published'
     anne.yield();
   }
   assert.is(chunks.freeCount(), 4, 'no trim is needed to use them again');
-  // Beside a published entry, the bytes of the last attempt are taken anew.
+  // The bytes of the last attempt are reused even if the chunk contains a published entry.
   const published = anne.take(64);
   anne.willPublish(published, 7);
   const attempt = anne.take(64);
@@ -152,7 +152,7 @@ staging('continues above what a dead tenant may have staged', () => {
   const offset = heir.take(64);
   assert.is(chunks.chunkOf(offset), chunks.chunkOf(entry), 'what is left of it is leased first');
   assert.ok(offset >= entry + 5000 + 64);
-  // The heir knows of the dead one's entry: a lower address of its own does not hide it.
+  // The new tenant's lower address must not hide the entry of the dead tenant.
   heir.willPublish(offset, 3);
   assert.ok(chunks.usedLimit(chunks.chunkOf(entry)) > 40);
 });
@@ -172,7 +172,7 @@ staging('starts a reclaimed chunk from its beginning', () => {
   assert.is(chunks.usedLimit(chunks.chunkOf(first)), 1, 'the old limit is forgotten');
 });
 
-staging('is for an incarnation of a thread', () => {
+staging('requires a valid incarnation', () => {
   const { chunks } = freshUnit();
   assert.throws(() => new Staging(chunks, 0), /incarnation/);
 });

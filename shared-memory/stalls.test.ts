@@ -7,7 +7,7 @@ import { allocateViewTable, ViewTable } from './view-table.ts';
 const THREAD = 2;
 const ANNE = 7;
 const BERTA = 8;
-/** Of 10 ms each. */
+/** The number of polls in a session timeout, at 10 ms each. */
 const LOOKS = 20;
 
 const stalls = suite('stalls');
@@ -26,7 +26,7 @@ function watched(): {
   return { views, looker, look };
 }
 
-stalls('a thread that has not beaten for a whole session stands still', () => {
+stalls('a thread without a heartbeat for a whole session timeout is stalled', () => {
   const { views, looker, look } = watched();
   const session = views.beginSession(THREAD);
   views.beat(THREAD, session);
@@ -41,7 +41,7 @@ stalls('a thread that has not beaten for a whole session stands still', () => {
   assert.is(look(2 * LOOKS), false, 'no thread has used the next one');
 });
 
-stalls('a session that was never used does not end, and each thread begins anew', () => {
+stalls('an unused session never stalls, and each new thread starts afresh', () => {
   const { views, looker, look } = watched();
   const session = views.beginSession(THREAD);
   assert.is(look(3 * LOOKS), false);
@@ -52,15 +52,18 @@ stalls('a session that was never used does not end, and each thread begins anew'
   assert.is(look(LOOKS, BERTA), false);
 });
 
-stalls('an actor thread has longer for its first beat, and its stall is told once', () => {
-  const threads = new ThreadTable(allocateThreadTable(4));
-  const looker = actorStalls(threads);
-  const told = (who: number): number[] =>
-    [...new Array(100).keys()].filter(() => looker.look(THREAD, who) === 'stalled');
-  assert.equal(told(ANNE), [60]);
-  threads.beat(THREAD);
-  assert.equal(told(ANNE), [6]);
-  assert.equal(told(BERTA), [60]);
-});
+stalls(
+  'an actor thread gets longer for its first heartbeat, and its stall is reported once',
+  () => {
+    const threads = new ThreadTable(allocateThreadTable(4));
+    const looker = actorStalls(threads);
+    const told = (who: number): number[] =>
+      [...new Array(100).keys()].filter(() => looker.look(THREAD, who) === 'stalled');
+    assert.equal(told(ANNE), [60]);
+    threads.beat(THREAD);
+    assert.equal(told(ANNE), [6]);
+    assert.equal(told(BERTA), [60]);
+  },
+);
 
 stalls.run();

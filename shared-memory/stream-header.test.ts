@@ -34,7 +34,7 @@ function decode(k: number, words: Int32Array, position: number): Decoded {
   return { positions, complete: pointers.complete };
 }
 
-/** What the header has room to say, from the paper's words and nothing else. */
+/** Computes what a header can represent, based only on the description in the paper. */
 function model(k: number, position: number, history: readonly number[]): Decoded {
   const isNear = (earlier: number): boolean => position - earlier <= DISTANCE_MAX;
   const last = history.slice(0, k);
@@ -72,7 +72,7 @@ const anyWords = fc.oneof(
 );
 
 for (const k of KS) {
-  streamHeader(`says with K = ${k} what the paper's format has room for`, () => {
+  streamHeader(`encodes with K = ${k} what the paper's format can represent`, () => {
     fc.assert(
       fc.property(anyHistory, ({ position, history }) => {
         assert.equal(roundTrip(k, position, history), model(k, position, history));
@@ -96,7 +96,7 @@ for (const k of KS) {
     },
   );
 
-  streamHeader(`leads with K = ${k} strictly down from any garbage`, () => {
+  streamHeader(`decodes any garbage to strictly decreasing positions with K = ${k}`, () => {
     const garbage = fc.array(anyWords, { minLength: 1 + k / 2, maxLength: 1 + k / 2 });
     const anyPosition = fc.oneof(fc.nat(10), fc.maxSafeNat());
     fc.assert(
@@ -135,7 +135,7 @@ streamHeader('reaches 65,535 back in the relative format, and 65,536 in the abso
   earlier[0] = position - 65_536;
   linkIntoStream(words, 0, STREAM, position, earlier);
   assert.ok(words[0] < 0, 'absolute');
-  // One absolute pointer is all that K = 4 has; whether there are more is not said.
+  // With K = 4 there is only one absolute pointer, so it is unknown whether earlier entries exist.
   assert.equal(decode(4, words, position), { positions: [position - 65_536], complete: false });
 });
 
@@ -148,14 +148,14 @@ streamHeader('stays relative while a single distance fits', () => {
   });
 });
 
-streamHeader('tells no earlier entry from one that is too far away', () => {
+streamHeader('distinguishes no earlier entry from one that is too far away', () => {
   const position = 200_000;
   const near = [199_999, 199_998];
   assert.equal(roundTrip(4, position, near), { positions: near, complete: true });
   assert.equal(roundTrip(4, position, [...near, 7]), { positions: near, complete: false });
 });
 
-streamHeader('tells with all K distances in use that there may be more', () => {
+streamHeader('is incomplete when all K distances are in use', () => {
   assert.equal(roundTrip(4, 9, [8, 7, 6, 5]), { positions: [8, 7, 6, 5], complete: false });
   assert.equal(roundTrip(4, 9, [8, 7, 6]), { positions: [8, 7, 6], complete: true });
 });
@@ -168,7 +168,7 @@ streamHeader('is complete and empty for the first entry of a stream', () => {
   }
 });
 
-streamHeader('knows K/4 absolute positions, and whether they are all', () => {
+streamHeader('stores K/4 absolute positions, and whether they are complete', () => {
   const position = 2 ** 50;
   const history = [2 ** 40 + 1, 2 ** 33, 0];
   assert.equal(roundTrip(8, position, history).positions, [2 ** 40 + 1, 2 ** 33]);

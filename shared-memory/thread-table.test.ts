@@ -57,7 +57,7 @@ threadTable('gives each claimer an index of its own, within the range it asked f
   );
 });
 
-threadTable('takes no incarnation for a claim that finds no room', () => {
+threadTable('issues no incarnation when the table is full', () => {
   const table = freshTable();
   for (let thread = 0; thread < THREADS - 1; thread++) table.claim(thread, thread + 1);
   for (let i = 0; i < 100; i++) assert.is(table.claim(0, THREADS - 1), NO_THREAD);
@@ -65,7 +65,7 @@ threadTable('takes no incarnation for a claim that finds no room', () => {
   assert.is(table.incarnation(THREADS - 1), THREADS);
 });
 
-threadTable('gives a released index again, under a new incarnation', () => {
+threadTable('reuses a released index under a new incarnation', () => {
   const table = freshTable();
   const seen = new Set<number>();
   for (let tenant = 0; tenant < 20; tenant++) {
@@ -80,7 +80,7 @@ threadTable('gives a released index again, under a new incarnation', () => {
   assert.is(seen.size, 20);
 });
 
-threadTable('never gives the index of a thread that exited again', () => {
+threadTable('does not reuse the index of an exited thread that is not released', () => {
   const table = freshTable();
   const thread = table.claim(0, 1);
   const incarnation = table.incarnation(thread);
@@ -121,13 +121,13 @@ threadTable('counts flights, and is in flight while the count is odd', () => {
   assert.is(table.flight(1), first + 3);
 });
 
-threadTable('refuses to announce twice and to leave twice', () => {
+threadTable('rejects entering a flight twice and leaving it twice', () => {
   const table = freshTable();
-  assert.throws(() => leave(table, 1), /only a thread that has entered leaves/);
+  assert.throws(() => leave(table, 1), /must follow enter/);
   announce(table, 1);
-  assert.throws(() => announce(table, 1), /begins on the ground/);
+  assert.throws(() => announce(table, 1), /must not start in flight/);
   leave(table, 1);
-  assert.throws(() => leave(table, 1), /only a thread that has entered leaves/);
+  assert.throws(() => leave(table, 1), /must follow enter/);
 });
 
 threadTable('counts flights across the wrap', () => {
@@ -144,7 +144,7 @@ threadTable('counts flights across the wrap', () => {
   }
 });
 
-threadTable('clears what a thread left on that left or died in the middle of it', () => {
+threadTable('clears the switches of a thread that left or died', () => {
   const table = freshTable();
   const clears = {
     release: (thread: number) => table.release(thread),
@@ -164,7 +164,7 @@ threadTable('clears what a thread left on that left or died in the middle of it'
   }
 });
 
-threadTable('ends a life once, however many threads report it', () => {
+threadTable('records an exit once, however many threads report it', () => {
   const table = freshTable();
   const thread = table.claim(0, 1);
   const incarnation = table.incarnation(thread);
@@ -175,7 +175,7 @@ threadTable('ends a life once, however many threads report it', () => {
   assert.is(table.state(thread), EXITED);
 });
 
-threadTable('leaves the next tenant alone when the exit of the last one is told late', () => {
+threadTable('does not affect the next tenant when an exit is reported late', () => {
   const table = freshTable();
   const thread = table.claim(0, 1);
   const dead = table.incarnation(thread);
@@ -205,7 +205,7 @@ threadTable('begins idle and awake for the next tenant, whatever the last one le
   assert.is(table.prepareToSleep(1), heard, 'a thread that is awake is not rung for');
 });
 
-threadTable('may be told twice that a thread sleeps, wakes, turns or rests', () => {
+threadTable('tolerates setting the sleeping and active flags twice', () => {
   const buffer = allocateThreadTable(THREADS);
   const table = new ThreadTable(buffer);
   const sleeps = wordOf(1, SLEEPS_OFFSET);
@@ -224,7 +224,7 @@ threadTable('may be told twice that a thread sleeps, wakes, turns or rests', () 
   }
 });
 
-threadTable('beats, and its beats and rings may wrap', () => {
+threadTable('counts heartbeats and wake-ups across the wrap', () => {
   const buffer = allocateThreadTable(THREADS);
   const table = new ThreadTable(buffer);
   table.beat(2);
@@ -240,12 +240,12 @@ threadTable('beats, and its beats and rings may wrap', () => {
   assert.is(table.sleepAsync(2, heard, LATEST_MS), undefined, 'it was heard across the wrap');
 });
 
-threadTable('loses no ring between the last look for work and the sleep', () => {
+threadTable('loses no wake-up between the last poll and the sleep', () => {
   const table = freshTable();
   const heard = table.prepareToSleep(1);
   table.ring(1);
   assert.is(table.sleepAsync(1, heard, LATEST_MS), undefined);
-  // Returns at once; the deadline of the runner would tell.
+  // This must return immediately. Otherwise the test runner times out.
   table.sleep(1, heard, 2 ** 30);
 });
 

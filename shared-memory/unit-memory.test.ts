@@ -28,7 +28,7 @@ function fresh(): UnitMemory {
   return new UnitMemory(allocateUnit(SIZES));
 }
 
-unitMemory('divides what it is given, with room for two chunks of the largest entry', () => {
+unitMemory('divides its bytes so that two chunks fit the largest entry', () => {
   for (const bytes of [64 * 1024, 1024 * 1024, 256 * 1024 * 1024]) {
     for (const footprint of [64, 4096, 16_000]) {
       const sizes = unitSizes(bytes, footprint);
@@ -36,7 +36,7 @@ unitMemory('divides what it is given, with room for two chunks of the largest en
       assert.ok(sizes.chunkBytes >= footprint && sizes.chunkCount >= 2);
     }
   }
-  assert.throws(() => unitSizes(64 * 1024, 40_000), /two chunks fit a unit/);
+  assert.throws(() => unitSizes(64 * 1024, 40_000), /at least two chunks/);
 });
 
 unitMemory(
@@ -73,7 +73,7 @@ unitMemory('is unclaimed, trusted and of the first tenancy in fresh memory', () 
   assert.equal([unit.tenancy(), unit.claimant(), unit.lost()], [0, 0, false]);
 });
 
-unitMemory('is claimed by one thread, until it lets go', () => {
+unitMemory('has one claimant until the claim is released', () => {
   const unit = fresh();
   assert.ok(unit.claim(0, ANNE));
   assert.not(unit.claim(0, BERTA));
@@ -133,7 +133,7 @@ unitMemory('is an empty unit after a wipe, from a watermark on, for epochs above
   assert.is(slots.tryWrite(83, REFERENCE), OK);
 });
 
-unitMemory('never takes a seal back when it is wiped', () => {
+unitMemory('never lowers the sealed epoch when it is wiped', () => {
   const unit = fresh();
   unit.slots.seal(9);
   unit.wipe(0, 4);
@@ -149,7 +149,7 @@ unitMemory('counts its tenants, also those of a claimant that was taken over', (
   }
 });
 
-unitMemory('shows readers of the old tenant that it is gone, BEFORE anything is wiped', () => {
+unitMemory('lets readers of the previous unit detect a wipe before anything is cleared', () => {
   const unit = fresh();
   const { slots } = unit;
   slots.tryWrite(3, REFERENCE);

@@ -18,14 +18,14 @@ viewTable('wakes every thread that waits for a change', async () => {
   for (const wait of waits) assert.is(await within(LATEST_MS, 'the ring', wait ?? fail()), 'ok');
 });
 
-viewTable('loses no ring between the announcement and the wait', () => {
+viewTable('loses no wake-up between prepareToWait() and the wait', () => {
   const table = freshTable();
   const heard = table.prepareToWait();
   table.ring();
   assert.is(table.waitAsync(heard, LATEST_MS), undefined);
 });
 
-viewTable('rings for a thread that announced itself during another ring', () => {
+viewTable('wakes a thread that began to wait during another wake-up', () => {
   const table = freshTable();
   const first = table.prepareToWait();
   table.ring();
@@ -45,7 +45,7 @@ viewTable('does not ring while no thread waits, and ends a wait without a ring',
   assert.is(await within(LATEST_MS, 'the end', wait), 'timed-out');
 });
 
-viewTable('a session goes on as long as its thread beats, whatever others are about to do', () => {
+viewTable('a session survives attempts to end it as long as its thread sends heartbeats', () => {
   const table = freshTable();
   table.hold(2, 77);
   const session = table.beginSession(2);
@@ -66,7 +66,7 @@ viewTable('a session goes on as long as its thread beats, whatever others are ab
   );
 });
 
-viewTable('numbers of sessions and beats wrap, and leave each other alone', () => {
+viewTable('session numbers and heartbeats wrap independently', () => {
   const table = freshTable();
   const words = new Int32Array(allocateViewTable(4));
   const wrapped = new ViewTable(words.buffer as SharedArrayBuffer);
@@ -86,7 +86,7 @@ viewTable('numbers of sessions and beats wrap, and leave each other alone', () =
   );
 });
 
-viewTable('gives a right to one at a time, and to another when its owner has died', () => {
+viewTable('gives a right to one thread at a time, and to another when its owner has died', () => {
   const table = freshTable();
   const { CHECKPOINT, PRECEDENCE } = Right;
   assert.ok(table.tryTake(CHECKPOINT, 5, () => true));
@@ -97,7 +97,7 @@ viewTable('gives a right to one at a time, and to another when its owner has die
   assert.is(table.owner(CHECKPOINT), 6, 'a thread that has lost it gives nothing back');
 });
 
-viewTable('tells what a thread offers of a mark, and of no other', () => {
+viewTable('returns the offer of a thread only for the matching mark', () => {
   const table = freshTable();
   assert.is(table.wanted(), -1);
   table.want(0);
@@ -115,7 +115,7 @@ viewTable('tells what a thread offers of a mark, and of no other', () => {
 });
 
 viewTable(
-  'keeps the highest position below which a checkpoint is asked for, and tells the others',
+  'stores the highest position for which a checkpoint is requested, and posts a notice',
   () => {
     let notices = 0;
     const table = new ViewTable(allocateViewTable(2), () => notices++);

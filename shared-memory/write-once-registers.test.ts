@@ -21,7 +21,7 @@ function fresh(count = 8, areaBytes = 1024): WriteOnceRegisters {
   return new WriteOnceRegisters(allocateRegisters(count, areaBytes));
 }
 
-registers('are absent in fresh memory', () => {
+registers('are unwritten in fresh memory', () => {
   const store = fresh();
   assert.is(store.count, 8);
   assert.is(store.highestHint(), 0);
@@ -67,7 +67,7 @@ registers('are written in any order', () => {
   assert.is(store.highestHint(), 7);
 });
 
-registers('have an end on both sides', () => {
+registers('reject indexes that are out of range', () => {
   const store = fresh();
   for (const index of [-1, 8, 1000]) {
     assert.is(store.write(index, 'text'), 'full');
@@ -87,14 +87,14 @@ registers('are full when the bytes are used up, and still hold what they held', 
   );
 });
 
-registers('take a short text after a long one did not fit', () => {
+registers('accept a short text after a long one did not fit', () => {
   const store = fresh(8, 32);
   assert.is(store.write(0, 'x'.repeat(29)), 'full');
   assert.is(store.write(0, 'x'.repeat(28)), 'written');
   assert.is(store.read(0), 'x'.repeat(28));
 });
 
-registers('pass over the bytes of a proposer that died before it published', () => {
+registers('skip the bytes of a proposer that died before it published', () => {
   const buffer = allocateRegisters(4, 64);
   const store = new WriteOnceRegisters(buffer);
   store.write(0, 'before');
@@ -111,7 +111,7 @@ registers('never lower the hint', () => {
   assert.is(store.highestHint(), 6);
 });
 
-registers('tell cheaply which of them are written', () => {
+registers('report whether a register is written', () => {
   const store = fresh();
   store.write(2, '');
   store.write(5, 'text');
@@ -119,7 +119,7 @@ registers('tell cheaply which of them are written', () => {
   assert.equal(written, [2, 5]);
 });
 
-registers('know the highest of a sequence although the hint lags, and raise the hint', () => {
+registers('find the highest register when the hint lags, and raise the hint', () => {
   const buffer = allocateRegisters(16, 1024);
   const [one, other] = [new WriteOnceRegisters(buffer), new WriteOnceRegisters(buffer)];
   assert.is(one.highest(), 0, 'none, or register 0');
@@ -134,7 +134,7 @@ registers('know the highest of a sequence although the hint lags, and raise the 
   assert.is(other.highest(), 6, 'the sequence ends at its first gap');
 });
 
-registers('have a highest at the very end', () => {
+registers('find the highest register when it is the last one', () => {
   const store = fresh(3);
   for (const index of [0, 1, 2]) store.write(index, 'x');
   assert.is(store.highest(), 2);
@@ -143,7 +143,7 @@ registers('have a highest at the very end', () => {
 registers('keep the text of a proposer that was faster by an instant', () => {
   const buffer = allocateRegisters(4, 1024);
   const [slow, fast] = [new WriteOnceRegisters(buffer), new WriteOnceRegisters(buffer)];
-  // The fast one comes when the slow one has found the register absent and takes its bytes.
+  // The fast proposer runs after the slow one has found the register unwritten, while it allocates.
   const { compareExchange } = Atomics;
   Atomics.compareExchange = ((cells: Int32Array, ...words: [number, number, number]): number => {
     Atomics.compareExchange = compareExchange;

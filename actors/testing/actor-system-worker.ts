@@ -1,4 +1,4 @@
-/** For tests: an actor thread that serves the storage units placed on it, or misbehaves. */
+/** An actor thread for tests. It serves the storage units placed on it, or misbehaves as configured. */
 import { isMainThread, workerData } from 'node:worker_threads';
 import { TangoError } from '../../common/tango-error.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
@@ -14,25 +14,25 @@ export type Behaviour =
   | 'serve'
   /** Throws before it is ready. */
   | 'throw'
-  /** Ends before it is ready. */
+  /** Exits before it is ready. */
   | 'exit'
-  /** The first of its index serves, its successors end before they are ready. */
+  /** The first thread at this index works normally, and its successors exit before they are ready. */
   | 'exit-later'
-  /** Has work for ever once it has a message, in long turns. */
+  /** After its first message, it stays busy forever with long-running timers. */
   | 'labour'
-  /** Never lets its event loop turn once it has a message. */
+  /** After its first message, it blocks its event loop forever. */
   | 'spin'
   /** Throws at its first message. */
   | 'fail';
 
 export interface TestThreadData extends ActorThreadData {
-  /** By thread index. */
+  /** The behaviour of each thread, by thread index. */
   readonly behaviours: readonly Behaviour[];
-  /** What cannot be cloned keeps a thread from being started. */
+  /** Set to a value that cannot be cloned to make starting the thread fail. */
   readonly refused?: unknown;
 }
 
-/** The test imports this, and nothing of the file runs there. */
+/** The URL of this module. Importing it in the main thread starts nothing. */
 export const TEST_THREAD = new URL(import.meta.url);
 
 function start(data: TestThreadData): void {

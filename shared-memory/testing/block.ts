@@ -1,9 +1,9 @@
-/** For tests: a thread whose event loop stands still, at no cost to the others. */
+/** Blocks this thread's event loop for `ms` milliseconds without using a core. */
 export function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
-/** The same until another thread calls unblock() with this memory. */
+/** Blocks until another thread calls unblock() with the same buffer. */
 export function blockUntilTold(told: SharedArrayBuffer): void {
   Atomics.wait(new Int32Array(told), 0, 0);
 }

@@ -1,4 +1,4 @@
-/** The product's flights, for tests that act for several threads by their indexes. */
+/** Wraps the real Flight class for tests that act on behalf of several threads, identified by index. */
 import { assert } from '../assert.ts';
 import { Flight } from '../flight.ts';
 import type { ThreadIndex, ThreadTable } from '../thread-table.ts';
@@ -14,7 +14,7 @@ export function announce(table: ThreadTable, thread: ThreadIndex): void {
 
 export function leave(table: ThreadTable, thread: ThreadIndex): void {
   const flight = flights.get(table)?.get(thread);
-  assert(flight !== undefined, 'only a thread that has entered leaves');
+  assert(flight !== undefined, 'leave() must follow enter()');
   flight.leave();
 }
 

@@ -1,4 +1,4 @@
-/** The sending thread of a test of mailboxes: numbered records of many lengths, in batches. */
+/** The sending thread of the mailbox stress test. It sends numbered records of many lengths in batches. */
 import { isMainThread, workerData } from 'node:worker_threads';
 import { MailboxSender, NO_RECORD } from '../mailbox.ts';
 
@@ -9,7 +9,7 @@ export interface MailboxStress {
   readonly records: number;
 }
 
-/** Words of record `number`, 1 to 64; known to both threads. */
+/** Returns the length of record `number`, from 1 to 64 words. Both threads compute it. */
 export function lengthOfRecord(number: number): number {
   return 1 + (Math.imul(number + 1, 0x9e37_79b1) >>> 26);
 }
@@ -17,7 +17,7 @@ export function lengthOfRecord(number: number): number {
 const SPINS = 1000;
 const SLEEP_MS = 0.1;
 
-/** Blocks while the ring is full, spinning at first, until all records are published. */
+/** Publishes all records. While the ring is full, it spins and occasionally sleeps. */
 function sendAll({ buffer, offset, ringWords, records }: MailboxStress): void {
   const words = new Int32Array(buffer);
   const sender = new MailboxSender(words, offset, ringWords);

@@ -1,15 +1,15 @@
 /**
- * A deadline for work that shares its machine: what a quiet machine does in a second may take a busy one ten.
- * So a moment counts in full only while no more threads want to run than there are cores, and a process that
- * was itself stopped does not pay for the time.
+ * Deadlines that adapt to the machine's load. Work that takes a second on an idle machine may take ten on a
+ * busy one. Time therefore counts in full only while there are no more runnable threads than cores, and
+ * time during which the process was suspended does not count.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
 import { clearTimeout, performance, setTimeout, type Timer } from '../real-time.ts';
 
-/** How often it looks at the machine. */
+/** The interval at which the load is sampled. */
 const LOOK_MS = 250;
-/** However many others want to run, a deadline comes. */
+/** The slowest rate at which time counts, so that a deadline expires under any load. */
 const SHARE_LEAST = 1 / 20;
 
 export class Patience {
@@ -17,25 +17,25 @@ export class Patience {
   #leftMs: number;
   #timer: Timer | undefined;
 
-  /** Calls `over` once, after `ms` milliseconds of a quiet machine, or later. */
+  /** Calls `over` once, after `ms` milliseconds on an idle machine, or later on a busy one. */
   constructor(ms: number, over: () => void) {
     this.#over = over;
     this.#leftMs = ms;
     this.#rest();
   }
 
-  /** Begins anew, with `ms` milliseconds. */
+  /** Restarts the deadline with `ms` milliseconds. */
   renew(ms: number): void {
     this.#leftMs = ms;
   }
 
-  /** `over` is not called any more. */
+  /** Cancels the deadline. */
   end(): void {
     clearTimeout(this.#timer);
   }
 
   #rest(): void {
-    // However late the timer is, no more than its own length counts.
+    // Count only the timer's nominal duration, however late it fires.
     const ms = Math.min(LOOK_MS, Math.max(1, this.#leftMs));
     this.#timer = setTimeout(() => {
       this.#leftMs -= ms * shareOfCores();
@@ -45,7 +45,7 @@ export class Patience {
   }
 }
 
-/** For code that does one thing after the other: whether the same has been under way for too long. */
+/** Detects when sequential code has been working on the same item for too long. */
 export class HangWatch {
   readonly #ms: number;
   #what: unknown;
@@ -56,7 +56,9 @@ export class HangWatch {
     this.#ms = ms;
   }
 
-  /** `what` is under way now, or nothing; call it again and again. */
+  /**
+   * Call it repeatedly with the current item, or undefined if idle. Returns true once the item is overdue.
+   */
   hangs(what: unknown): boolean {
     const nowMs = performance.now();
     const sinceMs = Math.min(LOOK_MS, nowMs - this.#lookedAtMs) * shareOfCores();
@@ -67,18 +69,18 @@ export class HangWatch {
   }
 }
 
-/** The part of its time that a thread that wants to run has a core now, 1 at most. */
+/** Estimates the fraction of time for which a runnable thread currently gets a core. */
 function shareOfCores(): number {
   return Math.max(SHARE_LEAST, Math.min(1, availableParallelism() / wantToRun()));
 }
 
-/** How many threads of the machine run or wait for a core. */
+/** Returns the number of runnable threads on the machine. */
 function wantToRun(): number {
   try {
-    // Linux says how many there are now: `0.20 0.18 0.12 2/264 11206`.
+    // Linux reports the current number, here 2: `0.20 0.18 0.12 2/264 11206`.
     return Number(/ (\d+)\//.exec(readFileSync('/proc/loadavg', 'latin1'))?.[1]) || 1;
   } catch {
-    // Others know the last minute.
+    // Other systems report only the average over the last minute.
     return Math.max(1, loadavg()[0]);
   }
 }

@@ -13,7 +13,7 @@ async function messageOf(promise: Promise<unknown>): Promise<string> {
 
 const withinSuite = suite('within');
 
-withinSuite('gives what the promise gives', async () => {
+withinSuite('resolves to the value of the promise', async () => {
   assert.is(await within(1000, 'a number', Promise.resolve(7)), 7);
 });
 
@@ -22,7 +22,7 @@ withinSuite('passes a rejection on as it is', async () => {
   assert.is(await messageOf(within(1000, 'a number', Promise.reject(reason))), 'sealed');
 });
 
-withinSuite('says what was awaited when the time is over', async () => {
+withinSuite('names what was awaited when it times out', async () => {
   const never = new Promise<number>(() => {});
   const message = await messageOf(within(10, 'the reply of the sequencer', never));
   assert.is(message, 'not within 10 ms: the reply of the sequencer');

@@ -1,5 +1,5 @@
 /**
- * Deadlines for tests, which uvu has none of.
+ * Timeouts for tests, which uvu does not provide.
  *
  *     const value = await within(1000, 'the reply of the sequencer', reply);
  *     await until('its index comes back', () => tango.stats().attached === 1);
@@ -8,13 +8,13 @@ import { inspect } from 'node:util';
 import { setTimeout } from '../real-time.ts';
 import { Patience } from './patience.ts';
 
-/** Nothing that a test waits for takes a quiet machine as long. */
+/** The default timeout. It is longer than any wait of a test on an idle machine. */
 const LATEST_MS = 30_000;
 const LOOK_MS = 1;
 
 /**
- * Settles as `promise` does if that happens within `ms` milliseconds, more on a busy machine, and else
- * rejects with an error that says `what` was awaited. The awaited work is not stopped.
+ * Settles like `promise` if that settles within `ms` milliseconds (longer on a busy machine). Otherwise it
+ * rejects with an error that names `what`. The awaited work is not cancelled.
  */
 export async function within<T>(ms: number, what: string, promise: PromiseLike<T>): Promise<T> {
   let patience: Patience | undefined;
@@ -30,7 +30,7 @@ export async function within<T>(ms: number, what: string, promise: PromiseLike<T
   }
 }
 
-/** Settles once `holds()` is true: it is asked again and again. Rejects as `within` does. */
+/** Polls `holds()` until it returns true. Rejects on timeout, like within(). */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   let isLate = false;
   const look = async (): Promise<void> => {
@@ -43,14 +43,14 @@ export async function until(what: string, holds: () => boolean | Promise<boolean
   }
 }
 
-/** Lets other threads and timers have their turn. A test that needs a result waits for that instead. */
+/** Sleeps, so that other threads and timers can run. A test that needs a result should wait for that. */
 export function rest(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /**
- * For work that is given a time, where a test needs an amount: runs it for `seconds`, and then twice as long
- * each time, until `isEnough`. A result that is wrong has to make `run` throw, so that it is not tried again.
+ * Runs time-bounded work until it has done enough. It starts with `seconds` and doubles the time until
+ * `isEnough` accepts the result. `run` must throw on a wrong result, so that a retry cannot hide it.
  */
 export async function forLongEnough<T>(
   seconds: number,

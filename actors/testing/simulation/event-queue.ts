@@ -1,8 +1,7 @@
 /**
- * The queue of what is still to happen: a binary heap ordered by (time, tie, sequence). The tie is
- * random, so that things due at the same moment happen in any order; the sequence makes the order
- * total, so that the same seed gives the same run. Comparing looks at three arrays of numbers and
- * allocates nothing.
+ * The simulator's pending events, in a binary heap ordered by (time, tie, sequence). The tie-breaker is
+ * random, so simultaneous events can happen in any order. The sequence number makes the order total, so the
+ * same seed gives the same run. Comparisons read three numeric arrays and allocate nothing.
  */
 
 const CAPACITY_AT_FIRST = 64;
@@ -19,12 +18,14 @@ export class EventQueue<Event> {
     return this.#size;
   }
 
-  /** The time of the next event; Infinity when there is none. */
+  /** The time of the next event, or Infinity if the queue is empty. */
   get nextTime(): number {
     return this.#size === 0 ? Number.POSITIVE_INFINITY : this.#times[0];
   }
 
-  /** Events with equal time and equal `tie` (an unsigned 32-bit word) leave as they came. */
+  /**
+   * Adds an event. Events with the same time and `tie` (an unsigned 32-bit word) are popped in push order.
+   */
   push(time: number, tie: number, event: Event): void {
     if (this.#size === this.#times.length) this.#grow();
     const sequence = this.#pushed++;
@@ -38,7 +39,7 @@ export class EventQueue<Event> {
     this.#put(at, time, tie, sequence, event);
   }
 
-  /** Takes the next event; undefined when there is none. */
+  /** Removes and returns the next event, or returns undefined if the queue is empty. */
   pop(): Event | undefined {
     if (this.#size === 0) return undefined;
     const next = this.#events[0];
@@ -48,7 +49,7 @@ export class EventQueue<Event> {
     return next;
   }
 
-  /** Finds the place for the event at `last`, starting with the free place at the top. */
+  /** Moves the event at `last` into the vacant root, and sifts it down. */
   #sinkFromTop(last: number): void {
     const time = this.#times[last];
     const tie = this.#ties[last];
@@ -71,7 +72,7 @@ export class EventQueue<Event> {
     return this.#after(right, this.#times[left], this.#ties[left], this.#sequences[left]);
   }
 
-  /** True when the event at `at` comes after the key given. */
+  /** Returns true if the event at `at` sorts after the given key. */
   #after(at: number, time: number, tie: number, sequence: number): boolean {
     if (this.#times[at] !== time) return this.#times[at] > time;
     if (this.#ties[at] !== tie) return this.#ties[at] > tie;

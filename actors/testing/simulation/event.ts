@@ -1,18 +1,18 @@
-/** What waits in the queue of a world. One shape for all kinds, so that the hot loop stays fast. */
+/** The events of a simulation. All kinds share one object shape, so that the main loop stays fast. */
 import type { Life } from './life.ts';
 
 export const EventKind = {
-  /** `life` starts. */
+  /** Starts the actor `life`. */
   START: 0,
-  /** `buffer` holds a message; its receiver is looked up on arrival. */
+  /** Delivers the message in `buffer`. The receiver is looked up on arrival. */
   MESSAGE: 1,
-  /** `life` set the timer `timer`. */
+  /** Fires the timer `timer` of `life`. */
   TIMER: 2,
-  /** `action` is a step of `life`, asked for by the test. */
+  /** Runs the test's `action` as a step of `life`. */
   ACT: 3,
-  /** `life` may have come to the end of a stall. */
+  /** Ends the stall of `life`, unless the stall was extended. */
   WAKE: 4,
-  /** `action` belongs to the test and to no actor. */
+  /** Runs the test's `action` outside of any actor. */
   CALLBACK: 5,
 } as const;
 export type EventKind = (typeof EventKind)[keyof typeof EventKind];
@@ -23,7 +23,7 @@ export class WorldEvent {
   readonly timer: number;
   readonly buffer: Int32Array | undefined;
   readonly action: (() => void) | undefined;
-  /** It has waited for actors of higher priority. */
+  /** True once the event has had its chance to be deferred for actors of higher priority. */
   deferred = false;
 
   constructor(

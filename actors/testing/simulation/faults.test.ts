@@ -51,7 +51,7 @@ faults('killable actors without a maximum means one kill', () => {
   assert.is(drawFaults(new Random(1), { killable: [1, 2], killsMax: 2 }).killsMax, 2);
 });
 
-faults('delays have their least and their mean', () => {
+faults('delays have the configured minimum and mean', () => {
   const random = new Random(1);
   const options = { ...NO_FAULTS, delayMinMs: 2, delayMeanMs: 5 };
   let sum = 0;
@@ -64,7 +64,7 @@ faults('delays have their least and their mean', () => {
   assert.is(drawMessageDelay(NO_FAULTS, random), NO_FAULTS.delayMinMs);
 });
 
-faults('stalls last from 1 ms to 10 s, and each order of magnitude comes', () => {
+faults('stalls last from 1 ms to 10 s, and cover each order of magnitude', () => {
   const random = new Random(1);
   const magnitudes = new Set<number>();
   for (let i = 0; i < 1000; i++) {
@@ -75,7 +75,7 @@ faults('stalls last from 1 ms to 10 s, and each order of magnitude comes', () =>
   assert.ok(magnitudes.size >= 4);
 });
 
-faults('a kill comes after the number of effects that its rate says', () => {
+faults('the number of effects before a kill matches the kill rate', () => {
   const random = new Random(1);
   let sum = 0;
   for (let i = 0; i < 10_000; i++) {

@@ -1,38 +1,38 @@
 /**
- * Which faults a run has, and how often: drawn from the seed by swarm. Each kind is off in about
- * half of the seeds and has a random rate in the others, because a run in which everything fails
- * all the time gets nowhere near the states that one kind of fault alone reaches.
+ * Selects a run's faults and their rates from the seed (swarm testing). Each kind of fault is disabled for
+ * about half of the seeds, and has a random rate for the others. A run in which everything fails all the
+ * time would never reach the states that a single kind of fault reaches.
  */
 import type { ActorId } from '../../message.ts';
 import type { Random } from './random.ts';
 
 export interface Faults {
-  /** Least delay of a message, milliseconds, above zero. */
+  /** The minimum delay of a message in milliseconds. Must be above zero. */
   readonly delayMinMs: number;
-  /** Mean delay of a message (exponential above the least); equal to the least: constant. */
+  /** The mean delay. The part above the minimum is exponential; if both are equal, the delay is constant. */
   readonly delayMeanMs: number;
-  /** True: each message has its own delay. False: first in, first out per pair of actors. */
+  /** If true, messages may overtake each other. Otherwise they are FIFO for each pair of actors. */
   readonly reorder: boolean;
   /** Probability that a message is lost. */
   readonly lossRate: number;
-  /** Probability that a message arrives twice, the second time whenever it likes. */
+  /** Probability that a message arrives twice. The duplicate has an independent delay. */
   readonly duplicateRate: number;
-  /** Probability, before each receive and timer of an actor, that the actor stalls first. */
+  /** Probability that an actor stalls before it handles a message or a timer. */
   readonly stallRate: number;
-  /** A stall lasts from `stallMinMs` to `stallMaxMs`, each order of magnitude as likely. */
+  /** The duration of a stall is log-uniform between `stallMinMs` and `stallMaxMs`. */
   readonly stallMinMs: number;
   readonly stallMaxMs: number;
   /** Probability, before each effect of a killable actor, that its thread is killed there. */
   readonly killRate: number;
-  /** The actors that drawn kills may hit. */
+  /** The actors that may be killed at random. */
   readonly killable: readonly ActorId[];
-  /** Drawn kills in the whole run at most. Explicit kills do not count. */
+  /** The maximum number of random kills in a run. Explicit kills do not count. */
   readonly killsMax: number;
-  /** The longest time an actor of low priority is behind, milliseconds; 0: all are equal. */
+  /** The maximum lag of a low-priority actor in milliseconds. With 0, all actors have equal priority. */
   readonly lagMs: number;
-  /** How often an actor falls to the lowest priority of all, in the whole run. */
+  /** How many times in a run some actor drops to the lowest priority. */
   readonly priorityChanges: number;
-  /** Milliseconds from a death until the onKilled listeners are told. */
+  /** Milliseconds from an actor's death until the onKilled listeners are called. */
   readonly detectionMs: number;
 }
 
@@ -40,10 +40,10 @@ const DELAY_LEAST_MS = 0.01;
 const STALL_LEAST_MS = 1;
 const STALL_LONGEST_MS = 10_000;
 const DETECTION_MS = 1;
-/** Bugs of depth 3 take two changes of priority. */
+/** Finding a bug of depth 3 requires two priority changes. */
 const PRIORITY_CHANGES = 2;
 
-/** A calm world: constant delay, first in, first out, nothing lost, no actor stalls or dies. */
+/** No faults: constant delay, FIFO delivery, and no losses, stalls or kills. */
 export const NO_FAULTS: Faults = Object.freeze({
   delayMinMs: DELAY_LEAST_MS,
   delayMeanMs: DELAY_LEAST_MS,
@@ -62,8 +62,9 @@ export const NO_FAULTS: Faults = Object.freeze({
 });
 
 /**
- * Draws every kind from its own stream, then lets `fixed` override: fixing one kind leaves the
- * others as the seed has them. `killable` without `killsMax` means one kill at most.
+ * Draws each kind of fault from its own random stream, and then applies the overrides in `fixed`.
+ * Overriding one kind therefore does not affect the others. `killable` without `killsMax` allows at most
+ * one kill.
  */
 export function drawFaults(random: Random, fixed: Partial<Faults> = {}): Faults {
   const drawn: Faults = {
@@ -84,18 +85,18 @@ export function drawFaults(random: Random, fixed: Partial<Faults> = {}): Faults 
   return { ...drawn, ...fixed };
 }
 
-/** The delay of one message, milliseconds. */
+/** Draws the delay of one message in milliseconds. */
 export function drawMessageDelay(faults: Faults, random: Random): number {
   const spread = faults.delayMeanMs - faults.delayMinMs;
   return spread > 0 ? faults.delayMinMs + random.exponential(spread) : faults.delayMinMs;
 }
 
-/** The length of one stall, milliseconds. */
+/** Draws the duration of one stall in milliseconds. */
 export function drawStall(faults: Faults, random: Random): number {
   return random.logarithmic(faults.stallMinMs, faults.stallMaxMs);
 }
 
-/** How many effects an actor has before a drawn kill: it dies before the effect of this number. */
+/** Draws the number of the effect before which an actor is killed. */
 export function drawKillEffect(faults: Faults, random: Random): number {
   if (faults.killRate >= 1) return 1;
   return 1 + Math.floor(Math.log(1 - random.next()) / Math.log(1 - faults.killRate));

@@ -1,6 +1,6 @@
 /**
- * The engine of a world: takes what is due from the queue, lets the actor make its step, and
- * handles the two things that can come in between, a stall before it and a death within it.
+ * The simulator's engine. It pops the next event from the queue and runs the actor's step for it. It also
+ * injects stalls before a step and kills within a step.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor } from '../../actor.ts';
@@ -17,7 +17,7 @@ import { Random } from './random.ts';
 import { Stalls } from './stalls.ts';
 import { Happening, Trace } from './trace.ts';
 
-/** The tie of what has waited for higher priorities: after the rest, in the order it came. */
+/** The tie-breaker of deferred events. They run after other events of the same time, in their own order. */
 const LAGGARD_TIE = 0xffff_ffff;
 
 export class Kernel implements Surroundings {
@@ -27,9 +27,9 @@ export class Kernel implements Surroundings {
   readonly queue = new EventQueue<WorldEvent>();
   readonly lives = new Map<ActorId, Life>();
   faults: Faults;
-  /** The actor whose step is under way. */
+  /** The actor whose step is running. */
   running: Life | undefined;
-  /** Told of each death, when it is detected. */
+  /** Called for each death, at the time when it is detected. */
   onKilled: (id: ActorId) => void = () => {};
   readonly #streams: Random;
   readonly #scheduler: Random;
@@ -38,7 +38,7 @@ export class Kernel implements Surroundings {
   readonly #priorities: Priorities;
   readonly #network: Network;
   readonly #stepsMax: number;
-  /** Receivers see this one only, as on a thread. */
+  /** The Message that is reused for every delivery, as on a real thread. */
   readonly #received = new Message();
   #now = 0;
   #drawnKillsLeft: number;
@@ -70,7 +70,7 @@ export class Kernel implements Surroundings {
   }
 
   bear(id: ActorId, actor: Actor): void {
-    assert(!this.lives.has(id), 'an actor id is free when an actor is added');
+    assert(!this.lives.has(id), 'the actor id is already in use');
     this.#births += 1;
     const life = new Life(id, actor, this, this.#streams.fork(`actor ${this.#births}`));
     this.lives.set(id, life);
@@ -82,9 +82,9 @@ export class Kernel implements Surroundings {
     this.push(0, WorldEvent.start(life));
   }
 
-  /** Queues an event for `delayMs` from now, in random order with others of that moment. */
+  /** Queues an event for `delayMs` from now. Simultaneous events run in random order. */
   push(delayMs: number, event: WorldEvent): void {
-    assert(delayMs >= 0, 'nothing is due in the past');
+    assert(delayMs >= 0, 'a delay must not be negative');
     this.queue.push(this.#now + delayMs, this.#tie(), event);
   }
 
@@ -118,15 +118,15 @@ export class Kernel implements Surroundings {
     return true;
   }
 
-  /** Lets the next event happen; false when there is none. */
+  /** Runs the next event. Returns false if there is none. */
   step(): boolean {
-    assert(this.running === undefined, 'the world is not run from within a step');
+    assert(this.running === undefined, 'the simulation must not be run from within a step');
     const time = this.queue.nextTime;
     const event = this.queue.pop();
     if (event === undefined) return false;
     this.advance(time);
     if (++this.counts.steps > this.#stepsMax) {
-      throw this.failure(new Error(`no rest after ${this.#stepsMax} steps`), 'world');
+      throw this.failure(new Error(`not idle after ${this.#stepsMax} steps`), 'world');
     }
     if (event.kind === EventKind.MESSAGE) this.#arrive(event, event.buffer!);
     else if (event.kind === EventKind.CALLBACK) this.call(event.action!);
@@ -135,12 +135,12 @@ export class Kernel implements Surroundings {
   }
 
   /**
-   * Time passes within the step that is under way: its actor waits for a call that blocks, and the others go
-   * on. Ends early if the actor is killed meanwhile: it dies at its next effect.
+   * Simulates a blocking call in the running step: time advances, and other actors continue. It returns
+   * early if the actor is killed meanwhile; the actor then dies at its next effect.
    */
   block(durationMs: number, step: () => void): void {
     const life = this.running;
-    assert(life !== undefined, 'a call that blocks belongs to a step');
+    assert(life !== undefined, 'block() must be called within a step');
     const end = this.#now + durationMs;
     this.#stalls.begin(life, durationMs, this.#now);
     this.running = undefined;
@@ -152,7 +152,7 @@ export class Kernel implements Surroundings {
     if (!life.dying) this.advance(end);
   }
 
-  /** Makes one step of a living actor; what the actor throws is a failure of the run. */
+  /** Runs one step of a live actor. An exception from the actor fails the run. */
   perform(life: Life, event: WorldEvent): void {
     let passed = false;
     this.running = life;
@@ -160,7 +160,7 @@ export class Kernel implements Surroundings {
     try {
       this.#enter(life, event);
     } catch (error) {
-      // What a dying actor throws instead of the signal belongs to the dead rest of its step.
+      // Ignore other errors from a dying actor: a real thread would never have run that code.
       if (!life.dying) throw this.failure(error, `${life.actor.role}#${life.self}`);
       passed = error instanceof KillSignal && error.life === life;
     } finally {
@@ -170,7 +170,7 @@ export class Kernel implements Surroundings {
     if (life.dying) this.#endWithin(life, passed);
   }
 
-  /** Runs code of the test; what it throws is a failure of the run. */
+  /** Runs test code. An exception fails the run. */
   call(action: () => void): void {
     try {
       action();
@@ -179,7 +179,7 @@ export class Kernel implements Surroundings {
     }
   }
 
-  /** Makes the START step unless it was made; the actor may be buried afterwards. */
+  /** Runs the actor's START step if it has not run yet. The actor may be dead afterwards. */
   start(life: Life): void {
     if (life.started || life.buried) return;
     life.started = true;
@@ -187,7 +187,7 @@ export class Kernel implements Surroundings {
     this.perform(life, WorldEvent.start(life));
   }
 
-  /** Ends a life now; in the middle of its own step, before its next effect. */
+  /** Kills an actor now or, if its own step is running, before its next effect. */
   end(life: Life): void {
     if (life.dying) return;
     life.dying = true;
@@ -203,8 +203,8 @@ export class Kernel implements Surroundings {
   }
 
   /**
-   * Delay becomes constant, nothing more is lost or comes twice, all priorities are equal, no stall
-   * or kill is drawn; sleepers wake now.
+   * Turns off all faults. Delays become constant and priorities equal, nothing more is lost, duplicated,
+   * stalled or killed, and stalled actors resume now.
    */
   stopFaults(): void {
     const { delayMinMs, detectionMs } = this.faults;
@@ -250,7 +250,7 @@ export class Kernel implements Surroundings {
     else if (life.stalledUntil <= now) this.#stalls.end(life, now);
   }
 
-  /** A timer or an act. */
+  /** Handles a TIMER or ACT event. */
   #due(event: WorldEvent, life: Life): void {
     if (this.#waits(life, event)) return;
     this.start(life);
@@ -262,7 +262,7 @@ export class Kernel implements Surroundings {
     this.perform(life, event);
   }
 
-  /** True when the event comes later: its actor is of low priority, or stalls. */
+  /** Returns true if the event was postponed, because its actor has a low priority or is stalled. */
   #waits(life: Life, event: WorldEvent): boolean {
     const now = this.#now;
     const isFirst = event.deferred || !this.#priorities.defers(life, now);
@@ -288,7 +288,7 @@ export class Kernel implements Surroundings {
     this.#bury(life);
   }
 
-  /** What waited for it goes its way: messages to the actor that has the id then, all else nowhere. */
+  /** Removes a dead actor. Its pending messages go to any successor with its id; other events are dropped. */
   #bury(life: Life): void {
     const id = life.self;
     life.buried = true;

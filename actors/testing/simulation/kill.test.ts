@@ -10,7 +10,7 @@ const kill = suite('kill');
 const WRITER = 1;
 const READER = 2;
 const ROUNDS = 3;
-/** Of one round: memory, send, memory, timer. */
+/** The effects of one round: a memory write, a send, a memory write and a timer. */
 const EFFECTS_OF_ROUND = 4;
 
 /** Each round writes a word, sends, writes another word, and sets a timer for the next round. */
@@ -57,7 +57,7 @@ class Reader implements Actor {
   }
 }
 
-/** What is to be seen of a writer that dies before effect n; effect numbers are 1-based. */
+/** Returns the visible effects of a writer that dies before effect n, counted from 1. */
 function expected(n: number): { memory: string[]; values: number[] } {
   const memory: string[] = [];
   const values: number[] = [];
@@ -80,7 +80,7 @@ function worldOfWriter(): { world: World; memory: string[]; writer: Writer; read
   return { world, memory, writer, reader };
 }
 
-kill('an actor does nothing from the effect on where it dies, for every effect', () => {
+kill('an actor performs no effect from its kill point on, for every kill point', () => {
   const effects = ROUNDS * EFFECTS_OF_ROUND - 1;
   for (let n = 1; n <= effects + 1; n++) {
     const { world, memory, reader } = worldOfWriter();
@@ -92,27 +92,24 @@ kill('an actor does nothing from the effect on where it dies, for every effect',
   }
 });
 
-kill(
-  'messages to the dead vanish, those from the dead arrive, timers of the dead do not fire',
-  () => {
-    const { world, memory, writer, reader } = worldOfWriter();
-    world.run({ until: () => memory.includes('1b') });
-    world.act(READER, (context) => {
-      const message = new Message();
-      message.to = WRITER;
-      context.send(message);
-    });
-    world.kill(WRITER);
-    world.run();
-    assert.equal(memory, ['1a', '1b']);
-    assert.equal(reader.values, [1]);
-    assert.is(writer.received, 0);
-    assert.is(world.counts.vanished, 1);
-    assert.is(world.counts.timers, 0);
-  },
-);
+kill('drops messages and timers of a dead actor, but delivers the messages that it sent', () => {
+  const { world, memory, writer, reader } = worldOfWriter();
+  world.run({ until: () => memory.includes('1b') });
+  world.act(READER, (context) => {
+    const message = new Message();
+    message.to = WRITER;
+    context.send(message);
+  });
+  world.kill(WRITER);
+  world.run();
+  assert.equal(memory, ['1a', '1b']);
+  assert.equal(reader.values, [1]);
+  assert.is(writer.received, 0);
+  assert.is(world.counts.vanished, 1);
+  assert.is(world.counts.timers, 0);
+});
 
-kill('survivors are told after the detection delay, and only of kills', () => {
+kill('listeners are notified after the detection delay, and only of kills', () => {
   const world = new World({ seed: 1, faults: { ...NO_FAULTS, detectionMs: 250 } });
   const told: [number, number][] = [];
   world.onKilled((id) => told.push([id, world.now()]));
@@ -129,7 +126,7 @@ kill('survivors are told after the detection delay, and only of kills', () => {
   );
 });
 
-kill('an actor that catches the signal is dead all the same, and it is counted', () => {
+kill('an actor that catches the signal still dies, and the catch is counted', () => {
   const world = new World({ seed: 1, faults: NO_FAULTS });
   const reader = new Reader();
   const message = new Message();
@@ -174,14 +171,14 @@ kill('a context that outlives its actor has no effect', () => {
   const context = world.context(WRITER);
   world.kill(WRITER);
   assert.throws(() => context.after(1, 1), /killed/);
-  assert.throws(() => world.context(WRITER), /lives/);
+  assert.throws(() => world.context(WRITER), /must be alive/);
   assert.is(
     world.act(WRITER, () => 'done'),
     undefined,
   );
 });
 
-kill('the effects of a living actor belong into its steps', () => {
+kill('a live actor may perform effects only within its steps', () => {
   const { world } = worldOfWriter();
   assert.throws(() => world.context(WRITER).after(1, 1), /within one of its steps/);
   world.effect(WRITER);
@@ -199,7 +196,7 @@ kill('a new actor may have the id of a dead one, and has none of its timers', ()
   assert.ok(world.isAlive(WRITER));
 });
 
-kill('drawn kills hit killable actors only, and no more than the maximum', () => {
+kill('random kills hit killable actors only, and no more than the maximum', () => {
   const effects = new Set<number>();
   for (let seed = 0; seed < 300; seed++) {
     const faults = { ...NO_FAULTS, killRate: 0.2, killable: [WRITER], killsMax: 1 };
@@ -216,7 +213,7 @@ kill('drawn kills hit killable actors only, and no more than the maximum', () =>
   assert.ok(effects.size >= 5, 'kills come at different effects');
 });
 
-kill('no drawn kill comes after stopFaults', () => {
+kill('no random kill happens after stopFaults', () => {
   for (let seed = 0; seed < 50; seed++) {
     const faults = { ...NO_FAULTS, killRate: 0.5, killable: [WRITER], killsMax: 1 };
     const world = new World({ seed, faults });

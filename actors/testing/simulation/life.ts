@@ -1,30 +1,32 @@
 /**
- * One life of an actor: the context it acts through, and the place where its thread can be killed.
- * A worker that is terminated stops between any two instructions; what others can see of that is
- * that it stopped between two effects. So every effect first asks whether this is where it ends.
+ * One incarnation of a simulated actor. It is the actor's context, and it implements kills.
+ *
+ * A terminated worker can stop between any two instructions, but other threads can only observe that it
+ * stopped between two effects (sends, timers and shared-memory accesses). So each effect first checks
+ * whether the actor dies there.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor, ActorContext } from '../../actor.ts';
 import type { ActorId, Message } from '../../message.ts';
 import type { Random } from './random.ts';
 
-/** Thrown out of the code of a killed actor. Only the step boundary may handle it. */
+/** Thrown to unwind the stack of a killed actor. Only the kernel may catch it. */
 export class KillSignal extends Error {
   override readonly name = 'KillSignal';
   readonly life: Life;
 
   constructor(life: Life) {
-    super(`actor ${life.self} is killed here; code that catches this lets it pass`);
+    super(`actor ${life.self} is killed here; code that catches this must rethrow it`);
     this.life = life;
   }
 }
 
-/** What a life needs of its world. */
+/** The part of the kernel that a Life uses. */
 export interface Surroundings {
   now(): number;
   send(life: Life, message: Message): void;
   after(life: Life, delayMs: number, timer: number): void;
-  /** Takes one of the drawn kills that are left; false when there is none. */
+  /** Consumes one of the remaining random kills. Returns false if none is left. */
   takeDrawnKill(): boolean;
 }
 
@@ -34,24 +36,24 @@ const NEVER = 0;
 export class Life implements ActorContext {
   readonly self: ActorId;
   readonly actor: Actor;
-  /** Effects so far. */
+  /** The number of effects so far. */
   effects = 0;
   started = false;
-  /** One of its steps is under way. */
+  /** True while one of the actor's steps is running. */
   running = false;
-  /** No effect is performed any more. Set in the middle of a step, or together with `buried`. */
+  /** True once the actor may perform no more effects. Set during a step, or together with `buried`. */
   dying = false;
-  /** It leaves by World.remove: no actor is told. */
+  /** True if World.remove() removed the actor, so no listener is notified. */
   leaving = false;
-  /** Its last step is over. */
+  /** True once the actor's last step has finished. */
   buried = false;
-  /** Virtual time, milliseconds, up to which it takes no step. */
+  /** The virtual time in milliseconds until which the actor is stalled. */
   stalledUntil = 0;
-  /** Milliseconds by which its steps come later than they were due. */
+  /** The milliseconds by which the actor's events are delayed because of its priority. */
   lagMs = 0;
-  /** When the latest of what waits so is due. */
+  /** The time at which the actor's last deferred event is due. */
   deferredTo = -1;
-  /** A KillSignal was thrown. */
+  /** True if a KillSignal was thrown. */
   signalled = false;
   readonly #surroundings: Surroundings;
   readonly #random: Random;
@@ -74,18 +76,18 @@ export class Life implements ActorContext {
   }
 
   send(message: Message): void {
-    assert(this.running || this.dying, 'an actor sends within one of its steps');
+    assert(this.running || this.dying, 'an actor must send within one of its steps');
     this.effect();
     this.#surroundings.send(this, message);
   }
 
   after(delayMs: number, timer: number): void {
-    assert(this.running || this.dying, 'an actor sets a timer within one of its steps');
+    assert(this.running || this.dying, 'an actor must set a timer within one of its steps');
     this.effect();
     this.#surroundings.after(this, delayMs, timer);
   }
 
-  /** Every effect passes here BEFORE it is performed. */
+  /** Must be called BEFORE each effect. Throws KillSignal if the actor dies here. */
   effect(): void {
     if (!this.dying) {
       this.effects += 1;
@@ -99,13 +101,13 @@ export class Life implements ActorContext {
     throw new KillSignal(this);
   }
 
-  /** Dies before the effect of this number, counted from here: 1 is the next one. */
+  /** Schedules a kill before the given effect, counted from now: 1 is the next effect. */
   killBeforeEffect(number: number): void {
     assert(Number.isInteger(number) && number >= 1, 'effects are numbered from 1');
     this.#killEffect = this.effects + number;
   }
 
-  /** The same, when a drawn kill is left by then. */
+  /** Like killBeforeEffect(), but the kill happens only if a random kill is still available then. */
   mayDieBeforeEffect(number: number): void {
     this.#drawnKillEffect = this.effects + number;
   }

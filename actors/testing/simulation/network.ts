@@ -1,6 +1,6 @@
 /**
- * What happens to a message between two actors: it is copied into a buffer of its own, then lost
- * or given a time of arrival, or two.
+ * The simulated network. It copies each message into a buffer, and then drops it, or schedules it to arrive
+ * once or twice.
  */
 import { ceilPowerOfTwo } from '../../../shared-memory/words.ts';
 import type { ActorId, Message } from '../../message.ts';
@@ -27,7 +27,7 @@ class BufferPool {
   }
 }
 
-/** The latest arrival so far from one actor at another. */
+/** The latest arrival scheduled so far for one sender and receiver. */
 class Pair {
   arrival = 0;
   tie = 0;
@@ -38,10 +38,10 @@ export class Network {
   readonly #duplicates: Random;
   readonly #pool = new BufferPool();
   readonly #pairs = new Map<number, Pair>();
-  /** Of the message that send accepted last: virtual milliseconds, and the queue's tie. */
+  /** The arrival time (virtual milliseconds) and tie-breaker of the message that was sent last. */
   arrival = 0;
   tie = 0;
-  /** It arrives before one that was sent earlier between the same actors. */
+  /** True if that message arrives before an earlier message between the same actors. */
   overtakes = false;
 
   constructor(random: Random) {
@@ -50,9 +50,9 @@ export class Network {
   }
 
   /**
-   * A copy of the message, with `arrival`, `tie` and `overtakes` set for it; undefined when the
-   * message is lost. `tie` is the random tie it would like; without reordering, messages that
-   * arrive at the same moment share the tie of the first, so that the queue keeps their order.
+   * Returns a copy of the message and sets `arrival`, `tie` and `overtakes`, or returns undefined if the
+   * message is lost. `tie` is the proposed random tie-breaker. Without reordering, messages that arrive at
+   * the same time share the first one's tie-breaker, so that the queue preserves their order.
    */
   send(message: Message, now: number, tie: number, faults: Faults): Int32Array | undefined {
     const lost = this.#random.chance(faults.lossRate);
@@ -63,21 +63,21 @@ export class Network {
   }
 
   /**
-   * Whether the message that send has just accepted arrives a second time. Then a further copy,
-   * with `arrival` and `tie` set for it: before or after the first, and whatever else is under way.
+   * Decides whether to duplicate the message that send() has just accepted. If so, returns another copy and
+   * sets `arrival` and `tie` for it. The duplicate may arrive before or after any other message.
    */
   sendAgain(message: Message, now: number, faults: Faults): Int32Array | undefined {
     const random = this.#duplicates;
     if (!random.chance(faults.duplicateRate)) return undefined;
     const delay = drawMessageDelay(faults, random);
-    // Half of them come a time-out later: a repeated request is not sent immediately.
+    // Delay half of the duplicates further, like requests that are retried after a timeout.
     const later = random.chance(0.5) ? random.logarithmic(AGAIN_LEAST_MS, AGAIN_LONGEST_MS) : 0;
     this.arrival = now + delay + later;
     this.tie = random.word() >>> 0 || 1;
     return this.#copy(message);
   }
 
-  /** The buffer of a message that has been decoded, or that vanished. */
+  /** Recycles the buffer of a message that was decoded or dropped. */
   giveBack(buffer: Int32Array): void {
     this.#pool.giveBack(buffer);
   }

@@ -1,14 +1,14 @@
-/** What a world is told at the start and what it tells at the end. */
+/** The options and the results of a simulation. */
 import type { Faults } from './faults.ts';
 
 export interface WorldOptions {
-  /** A safe integer, not negative. */
+  /** A non-negative safe integer. */
   readonly seed: number;
-  /** Kinds that are not left to the seed; NO_FAULTS for a calm world. */
+  /** Overrides for the faults that the seed would select. Pass NO_FAULTS to disable all faults. */
   readonly faults?: Partial<Faults>;
-  /** Lines of the trace that are kept; Infinity keeps all. */
+  /** The number of trace lines to retain. Infinity retains all. */
   readonly traceLines?: number;
-  /** Events after which the run fails, because the actors keep each other busy for ever. */
+  /** The number of events after which the run fails as a livelock. */
   readonly stepsMax?: number;
 }
 
@@ -16,29 +16,29 @@ export const TRACE_LINES = 40;
 export const STEPS_MAX = 1_000_000;
 
 export interface RunOptions {
-  /** Runs what is due up to this virtual time, milliseconds, inclusive; sets the clock to it. */
+  /** Runs all events up to and including this virtual time in milliseconds, and sets the clock to it. */
   readonly untilMs?: number;
-  /** Runs this many events at most. */
+  /** The maximum number of events to run. */
   readonly steps?: number;
-  /** Stops once this is true. Asked before each event. */
+  /** Stops the run when it returns true. It is called before each event. */
   readonly until?: () => boolean;
 }
 
-/** Why a run ended: nothing is left to happen, or one of the RunOptions. */
+/** Why a run ended: 'idle' if no events are left, and otherwise the option that stopped it. */
 export type RunEnd = 'idle' | 'time' | 'steps' | 'until';
 
-/** How often what happened in a world. */
+/** Counts of what happened in a simulation. */
 export class Counts {
   steps = 0;
   sent = 0;
   delivered = 0;
-  /** Lost by the network. */
+  /** Messages that the network lost. */
   lost = 0;
-  /** Under way a second time. */
+  /** Messages that the network duplicated. */
   duplicated = 0;
-  /** Arrived at an actor that is dead or unknown. */
+  /** Messages that arrived at a dead or unknown actor. */
   vanished = 0;
-  /** Will arrive before a message that was sent earlier between the same actors. */
+  /** Messages that overtook an earlier message between the same actors. */
   overtaken = 0;
   timers = 0;
   stalls = 0;
@@ -47,17 +47,17 @@ export class Counts {
   /** Actors that fell to the lowest priority. */
   priorityChanges = 0;
   kills = 0;
-  /** Kills that caught an actor in the middle of a step. */
+  /** Kills that interrupted a step. */
   killsInStep = 0;
   /** KillSignals that an actor caught, or replaced by another error. */
   swallowed = 0;
 }
 
-/** An actor, or a callback of the test, threw: the run has failed. */
+/** Reports that a run failed because an actor or a test callback threw. */
 export class SimulationError extends Error {
   override readonly name = 'SimulationError';
   readonly seed: number;
-  /** Virtual time, milliseconds. */
+  /** The virtual time of the failure, in milliseconds. */
   readonly timeMs: number;
   readonly step: number;
 

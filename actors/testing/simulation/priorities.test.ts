@@ -10,7 +10,7 @@ const priorities = suite('priorities');
 const ACTORS: readonly ActorId[] = [1, 2, 3, 4, 5, 6];
 const TICK_MS = 1;
 
-/** Takes a step each millisecond, and notes which actor took it and when. */
+/** Runs one step each millisecond, and records the actor and the time of each step. */
 class Ticker implements Actor {
   readonly role = 'ticker';
   readonly received: number[] = [];
@@ -51,7 +51,7 @@ function tick(seed: number, faults: Partial<Faults>): Run {
 }
 
 priorities(
-  'without them all take as many steps; with them some take fewer, and all take some',
+  'actors run equally often without priorities; with them some run less, but none starves',
   () => {
     const [even] = [tick(1, {}).counts()];
     assert.equal(even, Array(ACTORS.length).fill(even[0]));
@@ -68,7 +68,7 @@ priorities(
 );
 
 priorities(
-  'at a change of priority an actor falls behind all others, in another place each time',
+  'a priority change puts an actor behind all others, at a different point for each seed',
   () => {
     const fallen = new Set<number>();
     for (let seed = 0; seed < 50; seed++) {
@@ -88,7 +88,7 @@ function longestGap(steps: readonly [ActorId, number][], id: ActorId): number {
   return Math.max(...times.map((timeMs, i) => timeMs - (times[i - 1] ?? 0)));
 }
 
-priorities('what waits for others stays in order, also when all are equal again', () => {
+priorities('deferred events stay in order, even after priorities become equal again', () => {
   for (let seed = 0; seed < 50; seed++) {
     const world = new World({ seed, faults: { ...NO_FAULTS, lagMs: 20, priorityChanges: 2 } });
     const receiver = new Ticker([]);
@@ -119,7 +119,7 @@ priorities('what waits for others stays in order, also when all are equal again'
   }
 });
 
-priorities('after stopFaults no actor waits and none falls', () => {
+priorities('after stopFaults no actor is deferred or loses priority', () => {
   const { world, counts } = tick(3, { lagMs: 20, priorityChanges: 2 });
   world.stopFaults();
   world.run({ untilMs: 500 });

@@ -1,20 +1,19 @@
 /**
- * Priorities instead of equal chances (Burckhardt's PCT): each actor has a priority, and what becomes
- * due for one of low priority waits, so that those of higher priority go first. At a few steps of
- * the run, drawn beforehand, the actor whose turn it is falls to the lowest priority of all: for
- * it the others have all the time they need, between two of its steps.
+ * Priority-based scheduling, after Burckhardt's PCT. Events of a low-priority actor are delayed, so that
+ * actors of higher priority run first. At a few steps chosen in advance, the actor that is about to run
+ * drops to the lowest priority, which lets the others run for a long time between two of its steps.
  *
- * Time goes on for every actor here, so none waits for ever: an actor is behind by a time of its own.
+ * A priority is modelled as a bounded lag in virtual time, so no actor starves.
  */
 import type { Faults } from './faults.ts';
 import type { Life } from './life.ts';
 import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
 
-/** The changes come within this many steps, which is the order of magnitude of a run. */
+/** Priority changes happen within this many steps, which is roughly the length of a run. */
 const STEPS_OF_RUN = 600;
 const LAG_LEAST_MS = 0.01;
-/** How long the others go on before the one that falls takes its next step. */
+/** Bounds for how long an actor pauses when it drops to the lowest priority. */
 const FALL_LEAST_MS = 1;
 const FALL_LONGEST_MS = 300;
 
@@ -22,7 +21,7 @@ export class Priorities {
   readonly #counts: Counts;
   readonly #random: Random;
   #lagMs: number;
-  /** Steps before which the actor that is to take them falls, the next one last. */
+  /** The step numbers at which a priority changes, in descending order. */
   readonly #changes: number[];
 
   constructor(counts: Counts, random: Random, { lagMs, priorityChanges }: Faults) {
@@ -34,14 +33,14 @@ export class Priorities {
     this.#changes.sort((a, b) => b - a);
   }
 
-  /** How far behind a new actor is. Half of them are not. */
+  /** Draws the lag of a new actor. Half of the actors have none. */
   lagAtBirth(): number {
     const lagMs = this.#lagMs;
     if (lagMs === 0 || this.#random.chance(0.5)) return 0;
     return this.#random.logarithmic(LAG_LEAST_MS, Math.max(LAG_LEAST_MS, lagMs));
   }
 
-  /** Whether what is due now for `life` comes later: at `life.deferredTo`, after what waits so. */
+  /** Returns whether the actor's current event is deferred. If so, it runs at `life.deferredTo`. */
   defers(life: Life, now: number): boolean {
     if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
       this.#changes.pop();
@@ -56,7 +55,7 @@ export class Priorities {
     return true;
   }
 
-  /** No change comes any more, and a new actor is equal. */
+  /** Cancels the remaining priority changes, and gives new actors no lag. */
   stop(): void {
     this.#lagMs = 0;
     this.#changes.length = 0;

@@ -51,7 +51,7 @@ random('numbers are in [0, 1) and evenly spread', () => {
   for (const hits of buckets) assert.ok(hits > 850 && hits < 1150, `a bucket has ${hits}`);
 });
 
-random('below and pick reach everything and nothing else', () => {
+random('below and pick produce every valid value and no other', () => {
   const source = new Random(4);
   const seen = new Set<number>();
   for (let i = 0; i < 500; i++) seen.add(source.below(5));
@@ -75,7 +75,7 @@ random('chance follows its probability, with one draw for each', () => {
   assert.is(one.word(), other.word());
 });
 
-random('exponential and logarithmic numbers have their mean and their ends', () => {
+random('exponential and logarithmic numbers have the expected mean and bounds', () => {
   const source = new Random(9);
   let sum = 0;
   for (let i = 0; i < 20_000; i++) {

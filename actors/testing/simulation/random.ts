@@ -19,9 +19,9 @@ export class Random {
   #c: number;
   #counter = 1;
 
-  /** `seed` is a safe integer, not negative. `path` names the stream. */
+  /** `seed` must be a non-negative safe integer. `path` names the random stream. */
   constructor(seed: number, path = '') {
-    assert(Number.isSafeInteger(seed) && seed >= 0, 'a seed is a safe integer and not negative');
+    assert(Number.isSafeInteger(seed) && seed >= 0, 'a seed must be a non-negative safe integer');
     this.#seed = seed;
     this.#path = path;
     this.#a = hashText(path);
@@ -30,7 +30,7 @@ export class Random {
     for (let i = 0; i < WARM_UP_ROUNDS; i++) this.word();
   }
 
-  /** 32 random bits, as a signed word. */
+  /** Returns 32 random bits as a signed word. */
   word(): number {
     const sum = (((this.#a + this.#b) | 0) + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -40,42 +40,42 @@ export class Random {
     return sum;
   }
 
-  /** A number in [0, 1), a multiple of 2^-32. */
+  /** Returns a multiple of 2^-32 in [0, 1). */
   next(): number {
     return (this.word() >>> 0) / TWO_TO_32;
   }
 
-  /** An integer in [0, n); `n` is at least 1 and at most 2^32. */
+  /** Returns an integer in [0, n). `n` must be from 1 to 2^32. */
   below(n: number): number {
-    assert(n >= 1 && n <= TWO_TO_32, 'below has a legal end');
+    assert(n >= 1 && n <= TWO_TO_32, 'n must be from 1 to 2^32');
     return Math.floor(this.next() * n);
   }
 
-  /** True with the probability given. Draws one number whatever the probability is. */
+  /** Returns true with the given probability. It always consumes exactly one random number. */
   chance(probability: number): boolean {
     return this.next() < probability;
   }
 
-  /** One item of a non-empty list, all equally likely. */
+  /** Returns a uniformly chosen item of a non-empty list. */
   pick<T>(items: readonly T[]): T {
-    assert(items.length > 0, 'there is something to pick from');
+    assert(items.length > 0, 'the list must not be empty');
     return items[this.below(items.length)];
   }
 
-  /** A number in [low, high] whose logarithm is uniform: each order of magnitude as likely. */
+  /** Returns a log-uniform number in [low, high], so each order of magnitude is equally likely. */
   logarithmic(low: number, high: number): number {
-    assert(low > 0 && low <= high, 'the range is not empty and above zero');
+    assert(low > 0 && low <= high, 'the range must be positive and not empty');
     return low * (high / low) ** this.next();
   }
 
-  /** An exponential number with the mean given. */
+  /** Returns an exponentially distributed number with the given mean. */
   exponential(mean: number): number {
     return -mean * Math.log(1 - this.next());
   }
 
   /**
-   * An independent stream. It depends on the seed and on the names down to here, and not on what
-   * was drawn before: drawing less from one stream does not shift another.
+   * Returns an independent stream. It depends only on the seed and the path of names, so the numbers drawn
+   * from one stream never affect another.
    */
   fork(name: string): Random {
     return new Random(this.#seed, `${this.#path}/${name}`);

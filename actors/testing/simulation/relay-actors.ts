@@ -1,8 +1,8 @@
-/** Two small actors for the tests of the simulator: a server that echoes, a client that insists. */
+/** Two small actors for testing the simulator: an echo server and a client that retries. */
 import type { Actor, ActorContext } from '../../actor.ts';
 import { type ActorId, Message, MessageType } from '../../message.ts';
 
-/** Answers each request with its count so far. */
+/** Replies to each request with the number of requests so far. */
 export class Echo implements Actor {
   readonly role = 'echo';
   answered = 0;
@@ -16,7 +16,7 @@ export class Echo implements Actor {
   }
 }
 
-/** Sends `rounds` requests to random servers, one after another, again after a timeout. */
+/** Sends `rounds` requests to random servers, one at a time, and retries each after a timeout. */
 export class Caller implements Actor {
   readonly role = 'caller';
   readonly #servers: readonly ActorId[];

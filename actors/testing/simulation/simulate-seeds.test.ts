@@ -15,7 +15,7 @@ import {
 
 const seeds = suite('simulate seeds');
 
-/** SEED belongs to these tests while they run: they say themselves which seeds are run. */
+/** Runs `action` with the environment variable SEED overridden, so that the test controls the seeds. */
 function withSeed<Result>(seed: string | undefined, action: () => Result): Result {
   const before = process.env.SEED;
   if (seed === undefined) delete process.env.SEED;
@@ -121,7 +121,7 @@ seeds('SEED runs that seed alone, and asks for no marks', () => {
   report.expectMarks(['sky fell']);
 });
 
-/** One seed of a relay in a calm world that ends with an error of its own if it gets so far. */
+/** A fault-free run of the relay actors that throws at its end, unless it is stopped earlier. */
 const FAILING: SeedRun = {
   name: 'relay',
   run: (_seed, createWorld) => {
@@ -160,12 +160,12 @@ seeds('the limit of steps does not hide actors that keep each other busy', () =>
   };
   assert.match(
     failure(() => runSeed(1, { ...busy, steps: 51 })),
-    'no rest after 50 steps',
+    'not idle after 50 steps',
   );
   assert.is(runSeed(1, { ...busy, steps: 49 }).cutShort, true);
 });
 
-seeds('one seed is run whatever SEED says, and tells its worlds, marks and faults', () => {
+seeds('runSeed ignores SEED, and returns its worlds, marks and faults', () => {
   const outcome = withSeed('1234', () =>
     runSeed(5, {
       name: 'relay',

@@ -1,6 +1,6 @@
 /**
- * Runs a simulation for many seeds. A failure names the seed, the last steps before it and the
- * command that repeats it; with SEED in the environment only that seed is run.
+ * Runs a simulation for many seeds. A failure reports the seed, the last steps and the command that
+ * reproduces it. If the environment variable SEED is set, only that seed runs.
  *
  *   const report = runSeeds({ name: 'append', count: 2000, file: import.meta.url,
  *     run: (seed, createWorld) => { const world = createWorld({ faults: { killable: [3] } }); … },
@@ -12,51 +12,51 @@ import { fileURLToPath } from 'node:url';
 import { SimulationError, STEPS_MAX, type WorldOptions } from './options.ts';
 import { World } from './world.ts';
 
-/** Hits by name. */
+/** Coverage marks: how often each named situation occurred. */
 export type Marks = Readonly<Record<string, number>> | ReadonlyMap<string, number>;
 
-/** A world with the seed of this run; its marks and counts are collected, its trace is printed. */
+/** Creates a World with this run's seed. Its marks, counts and trace are included in the report. */
 export type CreateWorld = (options?: Omit<WorldOptions, 'seed'>) => World;
 
 /** How one seed is run. */
 export interface SeedRun {
   readonly name: string;
-  /** import.meta.url of the test, for the command; the script of this process if not given. */
+  /** The test's import.meta.url, for the command that reproduces a failure. Defaults to the main script. */
   readonly file?: string;
-  /** Events after which a world is cut short: no failure, but what follows is not checked. */
+  /** Stops a simulation after this many events. That is no failure, but the remaining checks are skipped. */
   readonly steps?: number;
-  /** Lines of the trace that each world keeps. */
+  /** The number of trace lines that each World retains. */
   readonly traceLines?: number;
   /** Simulates one seed and throws if anything is wrong. */
   readonly run: (seed: number, createWorld: CreateWorld) => Marks | undefined;
 }
 
 export interface SeedOptions extends SeedRun {
-  /** The first seed; if not given, FIRST_SEED of the environment, or 1. */
+  /** The first seed. Defaults to the environment variable FIRST_SEED, or 1. */
   readonly from?: number;
-  /** How many seeds. */
+  /** The number of seeds. */
   readonly count: number;
 }
 
-/** A seed that did not fail. */
+/** The result of a seed that did not fail. */
 export interface SeedOutcome {
   readonly worlds: readonly World[];
   /** What `run` returned. */
   readonly marks: Marks | undefined;
-  /** Events of all worlds. */
+  /** The total number of events in all worlds. */
   readonly steps: number;
-  /** True when `steps` of SeedRun ended it. */
+  /** True if the limit `SeedRun.steps` stopped the run. */
   readonly cutShort: boolean;
 }
 
-/** Lines of the trace kept when one seed is repeated. */
+/** The number of trace lines retained when SEED selects a single seed. */
 const TRACE_LINES_OF_ONE = 400;
 
 export class SeedReport {
   readonly name: string;
-  /** Seeds that were run. */
+  /** The number of seeds that were run. */
   seeds = 0;
-  /** True when SEED chose a single one. */
+  /** True if SEED selected a single seed. */
   readonly single: boolean;
   readonly marks = new Map<string, number>();
 
@@ -80,7 +80,9 @@ export class SeedReport {
   }
 }
 
-/** Runs the seeds [from, from + count), or the one in SEED; throws SeedFailure at the first bad. */
+/**
+ * Runs the seeds [from, from + count), or only SEED if it is set. Throws SeedFailure at the first failure.
+ */
 export function runSeeds(options: SeedOptions): SeedReport {
   const chosen = process.env.SEED;
   const report = new SeedReport(options.name, chosen !== undefined);
@@ -102,9 +104,9 @@ export function runSeeds(options: SeedOptions): SeedReport {
 export class SeedFailure extends Error {
   override readonly name = 'SeedFailure';
   readonly seed: number;
-  /** What is wrong. */
+  /** The message of the underlying error. */
   readonly reason: string;
-  /** The kept lines of the trace. */
+  /** The retained lines of the trace. */
   readonly trace: string;
 
   constructor(seed: number, options: SeedRun, trace: string, cause: unknown) {
@@ -121,7 +123,7 @@ export class SeedFailure extends Error {
   }
 }
 
-/** Runs one seed, whatever SEED says; throws SeedFailure. */
+/** Runs one seed, ignoring SEED. Throws SeedFailure if it fails. */
 export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   const { steps = Number.POSITIVE_INFINITY, traceLines } = options;
   const worlds: World[] = [];
@@ -137,7 +139,7 @@ export function runSeed(seed: number, options: SeedRun): SeedOutcome {
   try {
     marks = options.run(seed, createWorld);
   } catch (error) {
-    // The event of this number did not take place: nothing else fails in it.
+    // An event beyond the limit is never run, so its error can only be the limit itself.
     cutShort = error instanceof SimulationError && error.step > steps;
     if (!cutShort) throw new SeedFailure(seed, options, traceOf(worlds), error);
   }

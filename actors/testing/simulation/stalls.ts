@@ -1,6 +1,6 @@
 /**
- * Stalls: a thread that is not scheduled for a while, or collects garbage. An actor that stalls
- * takes no step; what becomes due for it meanwhile waits, and happens in order at the end.
+ * Simulates a thread that is descheduled or collecting garbage. A stalled actor runs no steps. Its events
+ * are queued, and run in order when the stall ends.
  */
 import { WorldEvent } from './event.ts';
 import type { EventQueue } from './event-queue.ts';
@@ -10,7 +10,7 @@ import type { Counts } from './options.ts';
 import type { Random } from './random.ts';
 import { Happening, type Trace } from './trace.ts';
 
-/** The tie of what has waited: before everything else of that moment, in the order it came. */
+/** The tie-breaker of queued events. They run before other events of the same time, in their own order. */
 const FIRST_TIE = 0;
 
 export class Stalls {
@@ -18,7 +18,7 @@ export class Stalls {
   readonly #trace: Trace;
   readonly #counts: Counts;
   readonly #random: Random;
-  /** What became due during a stall, in order. */
+  /** The events that became due during each actor's stall, in order. */
   readonly #backlogs = new Map<Life, WorldEvent[]>();
 
   constructor(queue: EventQueue<WorldEvent>, trace: Trace, counts: Counts, random: Random) {
@@ -29,8 +29,8 @@ export class Stalls {
   }
 
   /**
-   * True when the event was put aside because its actor stalls. An actor that does not may begin
-   * to, at the rate drawn; then this event is the first that waits.
+   * Queues the event and returns true if its actor is stalled. A running actor may start a stall here, with
+   * the probability `faults.stallRate`.
    */
   putsAside(life: Life, event: WorldEvent, now: number, faults: Faults): boolean {
     if (life.stalledUntil <= now) {
@@ -43,7 +43,7 @@ export class Stalls {
     return true;
   }
 
-  /** Stalls the actor up to `durationMs` from now; a longer stall under way stays as it is. */
+  /** Stalls the actor until `durationMs` from now. It does not shorten a stall in progress. */
   begin(life: Life, durationMs: number, now: number): void {
     life.stalledUntil = Math.max(life.stalledUntil, now + durationMs);
     this.#counts.stalls += 1;
@@ -52,7 +52,7 @@ export class Stalls {
     this.#queue.push(life.stalledUntil, FIRST_TIE, WorldEvent.wake(life));
   }
 
-  /** The end of a stall, in time or early: what has waited is due now. */
+  /** Ends a stall, on time or early, and makes the queued events due now. */
   end(life: Life, now: number): void {
     life.stalledUntil = now;
     const backlog = this.#backlogs.get(life);

@@ -1,7 +1,7 @@
 /**
- * What happened, twice: as a running hash of everything, which tells whether two runs were the
- * same, and as the last lines in words, for the message of a failure. Records are kept as numbers
- * and put into words only when a caller asks.
+ * Records a simulation in two forms: a running hash of all events, for checking that two runs were
+ * identical, and the most recent events, for failure messages. Events are stored as numbers, and formatted
+ * only on request.
  */
 import { highWord, lowWord } from '../../../shared-memory/words.ts';
 import { type ActorId, type Message, MessageType } from '../../message.ts';
@@ -41,23 +41,23 @@ export class Trace {
   #hash1 = HASH_AT_FIRST[0];
   #hash2 = HASH_AT_FIRST[1];
 
-  /** Keeps the last `kept` records; Infinity keeps all. */
+  /** Retains the last `kept` records. Infinity retains all. */
   constructor(kept: number) {
     this.#kept = kept;
     this.#records = Number.isFinite(kept) ? new Float64Array(kept * COLUMNS) : [];
   }
 
-  /** Every record so far, as 16 hexadecimal digits. */
+  /** The hash of all records so far, as 16 hexadecimal digits. */
   get hash(): string {
     return hex(this.#hash1) + hex(this.#hash2);
   }
 
-  /** Names an actor in the text. */
+  /** Sets the role that the formatted lines show for an actor. */
   nameActor(id: ActorId, role: string): void {
     this.#roles.set(id, role);
   }
 
-  /** What happened to a message. */
+  /** Records an event of a message. */
   message(time: number, happening: Happening, message: Message): void {
     this.#mixHead(time, happening, message.from, message.to);
     this.#mix(message.type);
@@ -79,7 +79,7 @@ export class Trace {
     records[at + 9] = message.epoch;
   }
 
-  /** What happened to an actor. `value`: a timer, or milliseconds. */
+  /** Records an event of an actor. `value` is a timer id or a duration in milliseconds. */
   actor(time: number, happening: Happening, id: ActorId, value = 0): void {
     this.#mixHead(time, happening, id, 0);
     this.#mix(lowWord(value));
@@ -89,7 +89,7 @@ export class Trace {
     this.#records[at + 8] = value;
   }
 
-  /** The kept records, the oldest first, one line each. */
+  /** Formats the retained records, one line each, oldest first. */
   lines(): string[] {
     const kept = Math.min(this.#count, this.#kept);
     const lines: string[] = [];
@@ -118,7 +118,7 @@ export class Trace {
     return (Number.isFinite(this.#kept) ? index % this.#kept : index) * COLUMNS;
   }
 
-  /** Where the rest of the record goes; -1 when nothing is kept. */
+  /** Stores the common fields of a record and returns its index, or -1 if no records are retained. */
   #keepHead(time: number, happening: Happening, from: ActorId, to: ActorId): number {
     if (this.#kept === 0) return -1;
     const at = this.#place(this.#count);

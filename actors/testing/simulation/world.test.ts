@@ -9,7 +9,7 @@ import { World } from './world.ts';
 
 const world = suite('world');
 
-/** Notes what comes and when. */
+/** Records each event and its time. */
 class Recorder implements Actor {
   readonly role = 'recorder';
   readonly values: number[] = [];
@@ -109,14 +109,14 @@ world('with reordering all arrive, in another order, and overtaking is counted',
   assert.ok(counts.overtaken > 0);
 });
 
-world('loses the share of messages it was told to, and counts them', () => {
+world('loses the configured share of messages, and counts them', () => {
   const [{ counts }, recorder] = burst(1, { ...NO_FAULTS, lossRate: 0.25 }, 2000);
   assert.is(counts.lost + recorder.values.length, 2000);
   assert.ok(counts.lost > 400 && counts.lost < 600, `${counts.lost} lost`);
   assert.is(burst(1, NO_FAULTS, 2000)[0].counts.lost, 0);
 });
 
-world('a message that comes twice is the same both times, and comes in between others', () => {
+world('a duplicated message is identical both times, and may arrive between others', () => {
   const spread = { ...NO_FAULTS, duplicateRate: 0.25 };
   const [{ counts }, recorder] = burst(1, spread, 2000);
   assert.is(counts.sent, 2000);
@@ -183,7 +183,7 @@ world('a stalled actor catches up at the end of the stall, in order', () => {
   assert.ok(recorder.timesMs.every((timeMs) => timeMs === 100));
 });
 
-world('after stopFaults sleepers wake and every caller comes to its end', () => {
+world('after stopFaults stalled actors resume and every caller finishes', () => {
   for (let seed = 0; seed < 100; seed++) {
     const healing = new World({ seed, faults: { stallMinMs: 1e9, stallMaxMs: 1e9 } });
     const callers = numbers(3).map(() => new Caller([1, 2], 10, 50));
@@ -252,7 +252,7 @@ world('an error of an actor ends the run with seed, time and step', () => {
   }
 });
 
-world('an invariant of the whole is checked after every event', () => {
+world('a global invariant is checked after every event', () => {
   const checked = new World({ seed: 1, faults: NO_FAULTS });
   let checks = 0;
   checked.onStep(() => {
@@ -264,7 +264,7 @@ world('an invariant of the whole is checked after every event', () => {
   assert.is(checks, 3);
 });
 
-world('actors that never rest fail the run', () => {
+world('actors that never become idle fail the run', () => {
   const busy = new World({ seed: 1, faults: NO_FAULTS, stepsMax: 500 });
   const restless: Actor = {
     role: 'restless',
@@ -274,7 +274,7 @@ world('actors that never rest fail the run', () => {
   };
   busy.add(1, restless);
   assert.is(busy.run({ steps: 400 }), 'steps');
-  assert.throws(() => busy.run(), /no rest after 500 steps/);
+  assert.throws(() => busy.run(), /not idle after 500 steps/);
 });
 
 world.run();

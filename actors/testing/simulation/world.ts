@@ -1,6 +1,6 @@
 /**
- * A world of actors on one thread, with a virtual clock and a seed for everything that is left to
- * chance. It runs the same Actor objects as production does.
+ * A deterministic simulation of actors on one thread, with a virtual clock and seeded randomness. It runs
+ * the same Actor objects as production does.
  *
  *   const world = new World({ seed: 7, faults: { lossRate: 0, killable: [2] } });
  *   world.add(1, sequencer);
@@ -8,8 +8,8 @@
  *   world.act(2, (context) => client.append(entry, context));
  *   world.run({ until: () => client.done });
  *
- * Other actors see an actor between its steps only, except that it can die between any two effects
- * of a step (life.ts). Doubles of shared memory call `world.effect(id)` to have those count too.
+ * An actor's steps are atomic, except that the actor can be killed between any two effects of a step
+ * (life.ts). Test doubles of shared memory call `world.effect(id)` so that their accesses count as effects.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Actor, ActorContext } from '../../actor.ts';
@@ -21,17 +21,17 @@ import type { Counts, RunEnd, RunOptions, WorldOptions } from './options.ts';
 import { Random } from './random.ts';
 
 export class World {
-  /** For the test's own choices; no draw from it shifts a fault. */
+  /** Random numbers for the test itself. Using them does not change the faults. */
   readonly random: Random;
-  /** Hits of each name given to mark(). */
+  /** How often mark() was called with each name. */
   readonly marks = new Map<string, number>();
   readonly #kernel: Kernel;
   readonly #killedListeners: ((id: ActorId) => void)[] = [];
   readonly #stepListeners: (() => void)[] = [];
-  /** Of a step that was made while an actor waited in the middle of its own. */
+  /** An error from a step that ran while another actor was blocked. step() rethrows it. */
   #failure: unknown;
 
-  /** The seed draws every kind of fault that `options.faults` leaves open. */
+  /** The seed determines every kind of fault that `options.faults` does not specify. */
   constructor(options: WorldOptions) {
     this.random = new Random(options.seed).fork('workload');
     this.#kernel = new Kernel(options);
@@ -52,35 +52,35 @@ export class World {
     return this.#kernel.counts;
   }
 
-  /** Equal for two runs in which the same happened at the same times. 16 hexadecimal digits. */
+  /** A hash (16 hexadecimal digits) that is equal for runs with the same events at the same times. */
   get traceHash(): string {
     return this.#kernel.trace.hash;
   }
 
-  /** Virtual time, milliseconds. */
+  /** Returns the virtual time in milliseconds. */
   now(): number {
     return this.#kernel.now();
   }
 
-  /** The kept lines of the trace, the oldest first. */
+  /** Returns the retained lines of the trace, oldest first. */
   traceText(): string {
     return this.#kernel.trace.lines().join('\n');
   }
 
-  /** Counts that something worth meeting was met; see SeedReport.expectMarks. */
+  /** Records that an interesting situation occurred; see SeedReport.expectMarks. */
   mark(name: string): void {
     this.marks.set(name, (this.marks.get(name) ?? 0) + 1);
   }
 
   /**
-   * A new actor. Its start is a step of its own, now, and before every other step of it. The id
-   * may be that of a dead actor: messages that are still under way reach the new one.
+   * Adds an actor. Its start() runs as a separate step, at the current time and before its other steps. The
+   * id may be a dead actor's; messages that are still in transit then reach the new actor.
    */
   add(id: ActorId, actor: Actor): void {
     this.#kernel.bear(id, actor);
   }
 
-  /** Takes an actor out: as kill, but no actor is told. */
+  /** Like kill(), but does not notify the onKilled listeners. */
   remove(id: ActorId): void {
     const life = this.#kernel.lives.get(id);
     if (life === undefined || life.dying) return;
@@ -93,23 +93,28 @@ export class World {
     return this.#kernel.lives.get(id)?.dying === false;
   }
 
-  /** The context of a living actor. Its effects work within a step only, see act. */
+  /** Returns the context of a live actor. Its effects may be used only within a step; see act(). */
   context(id: ActorId): ActorContext {
     const life = this.#kernel.lives.get(id);
-    assert(life !== undefined, 'the actor lives');
+    assert(life !== undefined, 'the actor must be alive');
     return life;
   }
 
   /**
-   * Runs `action` now, as a step of the actor, with kill points, even if the actor is stalled.
-   * Undefined when the actor is dead (nothing is done) or dies on the way. Within a step of the
-   * same actor (a callback) it is part of that step; within another's it is an error: use actAfter.
+   * Runs `action` immediately as a step of the actor, even if the actor is stalled. Returns undefined if
+   * the actor is already dead or is killed during the step.
+   *
+   * Called within a step of the same actor, it becomes part of that step. Calling it within another actor's
+   * step is an error; use actAfter() there.
    */
   act<Result>(id: ActorId, action: (context: ActorContext) => Result): Result | undefined {
     const kernel = this.#kernel;
     const life = kernel.lives.get(id);
     if (life !== undefined && kernel.running === life) return action(life);
-    assert(kernel.running === undefined, 'one actor acts at a time');
+    assert(
+      kernel.running === undefined,
+      'act() must not be called within the step of another actor',
+    );
     if (life !== undefined) kernel.start(life);
     if (life === undefined || life.buried) return undefined;
     let result: Result | undefined;
@@ -120,7 +125,7 @@ export class World {
     return result;
   }
 
-  /** The same, `delayMs` from now or at the end of a stall; not at all if it is dead by then. */
+  /** Like act(), but `delayMs` from now or when a stall ends. Does nothing if the actor is dead by then. */
   actAfter(id: ActorId, delayMs: number, action: (context: ActorContext) => void): void {
     const life = this.#kernel.lives.get(id);
     if (life === undefined) return;
@@ -128,14 +133,14 @@ export class World {
     this.#kernel.push(delayMs, WorldEvent.act(life, step));
   }
 
-  /** Calls back `delayMs` from now, outside of every actor: for what a test does to the world. */
+  /** Calls `callback` after `delayMs`, outside of any actor. Tests use it to inject faults. */
   schedule(delayMs: number, callback: () => void): void {
     this.#kernel.push(delayMs, WorldEvent.callback(callback));
   }
 
   /**
-   * Kills an actor: no step, effect or timer of it any more; messages to it vanish, messages from
-   * it stay under way. In the middle of its own step it dies before its next effect.
+   * Kills an actor. Its timers and incoming messages are dropped, but messages that it has sent still
+   * arrive. If its own step is running, it dies before its next effect.
    */
   kill(id: ActorId): void {
     const life = this.#kernel.lives.get(id);
@@ -148,8 +153,8 @@ export class World {
   }
 
   /**
-   * A kill point: a memory double calls this BEFORE each access that others can see, with the
-   * actor that makes it. Outside of that actor's steps (a test that looks) it does nothing.
+   * A point at which the actor can be killed. A test double of shared memory calls it BEFORE each access
+   * that other actors can observe. Outside of that actor's steps, it does nothing.
    */
   effect(id: ActorId): void {
     const life = this.#kernel.running;
@@ -157,9 +162,8 @@ export class World {
   }
 
   /**
-   * For doubles of calls that block: `durationMs` pass within the step of this actor, and the others go on.
-   * The actor may be killed meanwhile, and then comes no further than its next effect. Outside of its steps
-   * it does nothing.
+   * Simulates a blocking call: `durationMs` pass within this actor's step while the other actors continue.
+   * If the actor is killed meanwhile, it stops at its next effect. Outside of its steps, it does nothing.
    */
   block(id: ActorId, durationMs: number): void {
     if (this.#kernel.running?.self !== id) return;
@@ -167,26 +171,26 @@ export class World {
       try {
         this.step();
       } catch (error) {
-        // The actor that waits would take it for its own.
+        // Do not throw into the blocked actor, which would treat the error as its own.
         this.#failure ??= error;
         this.kill(id);
       }
     });
   }
 
-  /** The actor takes no step for `durationMs`; what becomes due meanwhile waits, in order. */
+  /** Stalls the actor for `durationMs`. Its events are queued in order until then. */
   stall(id: ActorId, durationMs: number): void {
     const life = this.#kernel.lives.get(id);
     if (life !== undefined) this.#kernel.stall(life, durationMs);
   }
 
-  /** Ends a stall, which may be one of `Infinity`. */
+  /** Ends a stall early, including an infinite one. */
   resume(id: ActorId): void {
     const life = this.#kernel.lives.get(id);
     if (life !== undefined) this.#kernel.resume(life);
   }
 
-  /** Runs a script in the middle of the step that is under way. Its actor must not take another one. */
+  /** Runs `script` in the middle of the current step. The script must not run a step of the current actor. */
   meanwhile(script: () => void): void {
     const { running } = this.#kernel;
     this.#kernel.running = undefined;
@@ -194,22 +198,22 @@ export class World {
     this.#kernel.running = running;
   }
 
-  /** From here on all is well, so that a test can ask that everything comes to an end. */
+  /** Turns off all faults, so that a test can check that all operations complete. */
   stopFaults(): void {
     this.#kernel.stopFaults();
   }
 
-  /** Told of each killed actor, `faults.detectionMs` after its death: the supervisor's notice. */
+  /** Registers a listener that is called `faults.detectionMs` after each kill, like a supervisor. */
   onKilled(listener: (id: ActorId) => void): void {
     this.#killedListeners.push(listener);
   }
 
-  /** Called after every event, for invariants of the whole; what it throws ends the run. */
+  /** Registers a listener that checks global invariants after every event. An exception fails the run. */
   onStep(listener: () => void): void {
     this.#stepListeners.push(listener);
   }
 
-  /** Runs until one of the options says stop or nothing is left to happen. */
+  /** Runs until one of the stop conditions is met or no events are left. */
   run({ untilMs, steps, until }: RunOptions = {}): RunEnd {
     const { queue } = this.#kernel;
     const end = untilMs ?? Number.POSITIVE_INFINITY;
@@ -226,7 +230,7 @@ export class World {
     }
   }
 
-  /** Lets the next event happen; false when there is none. */
+  /** Runs the next event. Returns false if there is none. */
   step(): boolean {
     const isOver = !this.#kernel.step();
     if (this.#failure !== undefined) throw this.#failure;

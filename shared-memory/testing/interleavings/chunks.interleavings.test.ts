@@ -26,7 +26,7 @@ const chunks = suite('chunks interleavings');
 
 type Tenant = (unit: SharedArrayBuffer, tenant: number, addresses: readonly number[]) => number;
 
-/** Stages, publishes and settles an entry for each address, as the runtime does; tells how many. */
+/** Stages, publishes and settles an entry for each address, as the runtime does. Returns their number. */
 const stages: Tenant = (unit, tenant, addresses) => {
   const { chunks, slots, words } = viewsOn(unit);
   const staging = new Staging(chunks, tenant);
@@ -45,7 +45,7 @@ const stages: Tenant = (unit, tenant, addresses) => {
   return taken;
 };
 
-/** The same with steps of one entry, so that a chunk is given back with room in it. */
+/** Like `stages`, but counts one entry at a time, so that a chunk is retired with space left. */
 function stagesSmall(limitFirst: boolean): Tenant {
   return (unit, tenant, addresses) => {
     const { chunks, slots, words } = viewsOn(unit);
@@ -81,7 +81,7 @@ interface Shape {
 
 type Inherit = (memory: UnitMemory, chunk: number) => void;
 
-/** Broken on purpose: a chunk found RECLAIMING is freed without a look at its limit. */
+/** Broken on purpose: frees a RECLAIMING chunk without checking its limit. */
 const finishBlindly: Inherit = ({ chunks, words }, chunk) => {
   chunks.setUsed(chunk, 0);
   chunks.setUsedLimit(chunk, 0);
@@ -125,7 +125,7 @@ function program(tenant: Tenant, shape: Shape, inherit?: Inherit): Program {
   };
 }
 
-/** Entries at or above the watermark keep their bytes, and those their chunk. */
+/** Checks that entries at or above the watermark are intact, and that their chunks are not freed. */
 function checkEntries(memory: UnitMemory, shape: Shape): void {
   const { slots, chunks, words } = memory;
   for (let address = slots.watermark(); address < TAIL; address++) {
@@ -136,7 +136,7 @@ function checkEntries(memory: UnitMemory, shape: Shape): void {
     assert.is(words[offset / WORD_BYTES], tenant + address, `entry ${address} keeps its bytes`);
     const state = stateOf(memory, chunks.chunkOf(offset));
     const kept = state !== ChunkState.FREE;
-    // RECLAIMING may be put back after a second look at the limit; FREE may not.
+    // A RECLAIMING chunk can be restored after the second check of its limit, but a FREE chunk cannot.
     assert.ok(kept, `the chunk of entry ${address} is not reclaimed`);
   }
 }
@@ -171,13 +171,13 @@ chunks('random executions have no race by vector clocks', () => {
   sample('chunks priorities', setup, { seed: 6, executions: 500, kills: 1, priorityChanges: 3 });
 });
 
-chunks('finds a used limit that is raised after the reference has left', () => {
+chunks('finds a used limit that is raised after the reference is published', () => {
   assertFinds(/not reclaimed|keeps its bytes/, () =>
     explore('mutant limit late', () => program(stagesSmall(false), ONE), { kills: 1 }),
   );
 });
 
-chunks('finds a successor that frees a chunk without a look at its limit', () => {
+chunks('finds a successor that frees a chunk without checking its limit', () => {
   assertFinds(/not reclaimed|keeps its bytes/, () =>
     explore('mutant finish blindly', () => program(stagesSmall(true), UNIT, finishBlindly), {
       kills: 1,

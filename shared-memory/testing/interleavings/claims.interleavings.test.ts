@@ -137,7 +137,7 @@ const tellWell: Tell = (table, _buffer, incarnation) => table.markExited(0, inca
 
 const wordAt = (offset: number): number => (THREAD_TABLE_HEADER_BYTES + offset) / WORD_BYTES;
 
-/** Broken on purpose: the flight is ended when the state has changed, whichever thread is there by then. */
+/** Broken on purpose: clears the flight after changing the state, when the index may have a new tenant. */
 const tellFirst: Tell = (_table, buffer, incarnation) => {
   const words = new Int32Array(buffer);
   const tenant = wordAt(TENANT_OFFSET);
@@ -150,7 +150,7 @@ const tellFirst: Tell = (_table, buffer, incarnation) => {
   return true;
 };
 
-/** Broken on purpose: the tenant is looked at, then its state is stored. */
+/** Broken on purpose: loads the tenant and stores its state in two separate steps. */
 const tellInTwoSteps: Tell = (table, buffer, incarnation) => {
   if (table.incarnation(0) !== incarnation) return false;
   Atomics.store(new Int32Array(buffer), wordAt(TENANT_OFFSET), -incarnation);
@@ -158,8 +158,9 @@ const tellInTwoSteps: Tell = (table, buffer, incarnation) => {
 };
 
 /**
- * A thread died in flight and asleep. Its owner tells, gives the index on, and its next tenant is
- * in flight and asleep too; a monitor tells of the same death at any time. Or there is no next tenant.
+ * A thread has died while in flight and marked as sleeping. Its owner reports the exit and, if `isNext`,
+ * gives the index to a new thread that is also in flight and sleeping. A monitor reports the same exit at
+ * any time.
  */
 function exits(tell: Tell, isNext: boolean): Program {
   const buffer = allocateThreadTable(1);
@@ -202,7 +203,7 @@ function exits(tell: Tell, isNext: boolean): Program {
 }
 
 for (const kills of someOf([1, 0], 1)) {
-  claims(`a death is told once and does not harm the next tenant, kills=${kills}`, () => {
+  claims(`a death is reported once and does not harm the next tenant, kills=${kills}`, () => {
     explore(`exits kills ${kills}`, () => exits(tellWell, false), { kills });
     explore(`exits, next tenant kills ${kills}`, () => exits(tellWell, true), { kills });
   });
@@ -211,7 +212,7 @@ for (const kills of someOf([1, 0], 1)) {
     explore(`registers kills ${kills}`, registers, { kills });
   });
 
-  claims(`an index has one tenant and the version tells, kills=${kills}`, () => {
+  claims(`an index has one tenant and the version reflects it, kills=${kills}`, () => {
     explore(`thread table 1 kills ${kills}`, () => threadTable(1, false), { kills });
     explore(`thread table 2 kills ${kills}`, () => threadTable(2, false), { kills });
     explore(`thread table again kills ${kills}`, () => threadTable(1, true), { kills });
@@ -222,13 +223,13 @@ claims('finds a version that changes too early', () => {
   assertFinds(/the version/, () => explore('mutant version first', versionFirst));
 });
 
-claims('finds an exit that is cleared after it was told', () => {
+claims('finds a flight that is cleared after the exit was recorded', () => {
   assertFinds(/the next tenant is in flight|leaves|data race/, () =>
     explore('mutant told first', () => exits(tellFirst, true)),
   );
 });
 
-claims('finds an exit that looks and stores', () => {
+claims('finds an exit that is recorded with a separate load and store', () => {
   assertFinds(/a death is told once/, () =>
     explore('mutant told in two steps', () => exits(tellInTwoSteps, false)),
   );

@@ -17,12 +17,12 @@ interface Habits {
   readonly ringers: number;
   /** Sleeps by waitAsync, as a thread on the event loop does. */
   readonly async?: boolean;
-  /** Broken on purpose. */
+  /** The following two options break the protocol on purpose. */
   readonly ringsFirst?: boolean;
   readonly looksFirst?: boolean;
 }
 
-/** Senders that ring against a receiver that goes to sleep, in the order of Idle. */
+/** Senders ring the doorbell while a receiver goes to sleep, using the same sequence of steps as Idle. */
 function program(habits: Habits): Program {
   const table = allocateThreadTable(1);
   const rings = Array.from(
@@ -53,7 +53,7 @@ function program(habits: Habits): Program {
         assert.is(glance.deadlines, 0, 'no wake-up is lost');
         assert.is(found, habits.ringers, 'everything is found');
       }
-      // After the deadline it has looked once more: a dead ringer costs no more than that.
+      // The receiver polls again after its timeout, so a dead sender causes only a delay.
       assert.ok(found >= published, 'what was published is found');
     },
   };
@@ -68,7 +68,7 @@ function sleeper(table: SharedArrayBuffer, rings: readonly Int32Array[], habits:
     for (const receiver of receivers) if (receiver.next() !== NO_RECORD) found++;
     return found > before;
   };
-  // Two deadlines, one for each ringer that may die, and the rings that come in between.
+  // Allow one timeout for each sender that may die, plus the wake-ups in between.
   for (let turn = 0; turn < 2 * rings.length + 1 && found < rings.length; turn++) {
     if (habits.looksFirst && look()) continue;
     const heard = doorbells.prepareToSleep(SLEEPER);
@@ -103,7 +103,7 @@ doorbell('does no harm when deadlines pass at any time', () => {
     const found = (glance: Glance): void => {
       const published = glance.thread('ringer0').notes.length;
       const seen = Number(glance.thread('sleeper').outcome);
-      // A sleeper that was never rung gives up in the end, and misses what comes later.
+      // A receiver that is never woken eventually gives up, and misses later records.
       assert.ok(seen <= published, 'only what was published is found');
       if (glance.deadlines === 0) assert.is(seen, published, 'no wake-up is lost');
     };
@@ -118,7 +118,7 @@ doorbell('finds a ring before the publish', () => {
   );
 });
 
-doorbell('finds a look before the announcement of sleep', () => {
+doorbell('finds a last poll that comes before the thread is marked as sleeping', () => {
   assertFinds(/no wake-up is lost/, () =>
     explore('mutant look first', () => program({ ringers: 1, looksFirst: true })),
   );

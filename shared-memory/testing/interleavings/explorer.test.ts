@@ -19,7 +19,7 @@ function stores(threads: number, each: number): Program {
   return { threads: Object.fromEntries(names) as Program['threads'] };
 }
 
-/** Two threads count a word up in two steps. */
+/** Two threads increment a word with a separate load and store. */
 function lostUpdate(): Program {
   const words = freshWords();
   const count = (): void => {
@@ -92,7 +92,7 @@ explorer('finds a lost update with one preemption and at random', () => {
   );
 });
 
-explorer('tells a race from an order, by both detectors', () => {
+explorer('distinguishes a race from ordered accesses, with both detectors', () => {
   const options = { seed: 1, executions: 50 };
   assertFinds(/data race/, () => explore('race', () => plainCounter(false)));
   assertFinds(/data race/, () => sample('race clocks', () => plainCounter(false), options));
@@ -111,7 +111,7 @@ explorer('finds a sleep that no thread ends', () => {
   assertFinds(/no deadline passes/, () => explore('unrung', setup));
 });
 
-explorer('refuses a constant that changes', () => {
+explorer('rejects a write to a word that was read as a constant', () => {
   const setup = (): Program => {
     const words = freshWords();
     return {
@@ -135,11 +135,11 @@ explorer('leaves the globals as they were', () => {
   assert.equal([Atomics.load, globalThis.Int32Array], before);
 });
 
-explorer('reads the schedules that it writes', () => {
+explorer('parses the schedules that it formats', () => {
   const names = ['a', 'bee'];
   const text = 'a*3 !bee a ~a';
   assert.is(formatSchedule(parseSchedule(text, names), names), text);
-  assert.throws(() => parseSchedule('c', names), /names a thread/);
+  assert.throws(() => parseSchedule('c', names), /unknown thread/);
 });
 
 explorer.run();

@@ -1,11 +1,11 @@
 /**
- * Runs a program of threads in all its interleavings, or in many.
+ * A model checker that runs a multi-threaded program in all or many of its interleavings.
  *
- *   explore    every interleaving, with kills at every point; or those with few preemptions
- *   sample     random executions: uniform, or by priorities that change a few times (PCT)
+ *   explore    all interleavings, with kills at every point, optionally with few preemptions only
+ *   sample     random executions, chosen uniformly or by priorities that change a few times (PCT)
  *
- * Interleavings that lead to the same state are followed once: a state is the memory and what each
- * thread has seen. A violation is thrown with its schedule; PROGRAM= and SCHEDULE= repeat it.
+ * Each state is visited once. A state consists of the memory and the values that each thread has read. A
+ * Violation includes its schedule, and the environment variables PROGRAM and SCHEDULE reproduce it.
  */
 import { Act, type Choice, type Limits, Machine, type Program, type Undo } from './machine.ts';
 import { RaceDetector } from './race-detector.ts';
@@ -15,29 +15,29 @@ import { mayWrite, nameOf, watch } from './watched-memory.ts';
 export interface ExploreOptions {
   readonly kills?: number;
   readonly deadlines?: Limits['deadlines'];
-  /** Switches away from a thread that could go on; no limit if absent. */
+  /** The maximum number of switches away from a runnable thread. There is no limit by default. */
   readonly preemptionsMax?: number;
-  /** Races are violations, unless this is false. */
+  /** Whether data races count as violations. The default is true. */
   readonly races?: boolean;
-  /** More states than this are an error: the program is too large to be enumerated. */
+  /** The number of states beyond which the program is rejected as too large to enumerate. */
   readonly statesMax?: number;
 }
 
 export interface SampleOptions extends Omit<ExploreOptions, 'preemptionsMax' | 'statesMax'> {
   readonly seed: number;
   readonly executions: number;
-  /** Changes of priority in an execution; absent: uniform. */
+  /** The number of priority changes per execution. If absent, threads are chosen uniformly. */
   readonly priorityChanges?: number;
 }
 
 export interface Report {
   readonly states: number;
-  /** Executions that the states stand for; a float when there are many. */
+  /** The number of executions that the states represent. Large values are approximate. */
   readonly executions: number;
   readonly replays: number;
 }
 
-/** What a program did wrong, and when. */
+/** A failed check, with the schedule that leads to it. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   readonly schedule: string;
@@ -50,11 +50,11 @@ export class Violation extends Error {
 }
 
 const STATES_MAX = 1_500_000;
-/** Before the first execution has told how long one is. */
+/** The assumed length of an execution, until the first one has been measured. */
 const STEPS_USUAL = 60;
 const NOTHING: Report = { states: 0, executions: 0, replays: 0 };
 
-/** Every interleaving of the program that `setup` builds; throws the first Violation. */
+/** Runs every interleaving of the program that `setup` builds. Throws the first Violation. */
 export function explore(name: string, setup: () => Program, options: ExploreOptions = {}): Report {
   return watch(() => {
     const machine = new Machine(setup(), limitsOf(options));
@@ -70,7 +70,7 @@ export function explore(name: string, setup: () => Program, options: ExploreOpti
   });
 }
 
-/** Random executions; each is also looked at by the race detector with vector clocks. */
+/** Runs random executions, and checks each with the vector-clock race detector. */
 export function sample(name: string, setup: () => Program, options: SampleOptions): Report {
   return watch(() => {
     const machine = new Machine(setup(), limitsOf(options));
@@ -91,28 +91,28 @@ export function sample(name: string, setup: () => Program, options: SampleOption
   });
 }
 
-/** Runs what is broken on purpose; throws unless a Violation is found that says `what`. */
+/** Runs a deliberately broken program. Throws unless it produces a Violation that matches `what`. */
 export function assertFinds(what: RegExp, run: () => Report): void {
   try {
-    // Another program is repeated: nothing was run.
+    // PROGRAM selects a different program, so nothing was run.
     if (run() === NOTHING) return;
   } catch (error) {
     if (error instanceof Violation && what.test(error.message)) return;
     throw error;
   }
-  throw new Error(`the explorer finds what is broken on purpose: ${what}`);
+  throw new Error(`the explorer did not find the deliberate bug: ${what}`);
 }
 
 function limitsOf(options: ExploreOptions): Limits {
   return { kills: options.kills ?? 0, deadlines: options.deadlines ?? 'when stuck' };
 }
 
-/** Depth first, each state once. */
+/** A depth-first search that visits each state once. */
 class Search {
   readonly #name: string;
   readonly #machine: Machine;
   readonly #options: ExploreOptions;
-  /** Executions from each state on. */
+  /** For each visited state, the number of executions that continue from it. */
   readonly #seen = new Map<string, number>();
   readonly #path: Choice[] = [];
   readonly #bounded: boolean;
@@ -157,7 +157,7 @@ class Search {
       this.#machine.check(atEnd);
       if (this.#options.races !== false) this.#machine.checkRaces();
     } catch (error) {
-      // The states on the path are left as they are: the violation ends the search.
+      // There is no need to undo the path, because the violation ends the search.
       throw violation(this.#name, this.#machine, this.#path, error);
     }
   }
@@ -174,7 +174,7 @@ function violation(
   return new Violation(what, name, formatSchedule(path, names), traceOf(machine, path));
 }
 
-/** The accesses in their order. Accesses of a thread are the way to where it stands now. */
+/** Formats the accesses in execution order. A thread's accesses are the path to its current history node. */
 function traceOf(machine: Machine, path: readonly Choice[]): string {
   const lines = machine.threads.map(({ node }) => {
     const past: string[] = [];
@@ -194,7 +194,7 @@ function traceOf(machine: Machine, path: readonly Choice[]): string {
   return trace.join('\n');
 }
 
-/** One execution; takes it back afterwards. Returns its steps. */
+/** Runs one execution, reverts it, and returns its number of steps. */
 function runOnce(
   name: string,
   machine: Machine,
@@ -223,7 +223,7 @@ function runOnce(
   return path.length;
 }
 
-/** Tells the race detector about the step just taken. */
+/** Passes the last step to the race detector. Returns a description if it found a race. */
 function raceOf(
   machine: Machine,
   detector: RaceDetector,
@@ -236,7 +236,7 @@ function raceOf(
   for (const other of after) detector.join(choice.thread, other);
   if (access.kind === 'notify') {
     machine.threads.forEach((other, thread) => {
-      // Too many are joined, not too few: those that wait there and those that have been woken.
+      // Over-approximate: order every runnable waiter at this address after the notifier.
       const settles = other.node.pending?.kind === 'settle' && other.node.pending.at === access.at;
       if (settles && machine.canStep(thread)) detector.join(thread, choice.thread);
     });
@@ -250,7 +250,7 @@ function wasExchanged(operand: unknown, result: unknown): boolean {
   return Array.isArray(operand) && operand[0] === result;
 }
 
-/** The highest priority goes first; at some steps the one that goes falls below all others. */
+/** Runs the thread with the highest priority. At a few random steps, that thread drops to the lowest. */
 function priorities(
   random: (limit: number) => number,
   threads: number,
@@ -275,7 +275,7 @@ function priorities(
   };
 }
 
-/** With PROGRAM= and SCHEDULE=: true, and that program has done just that, printed. */
+/** If PROGRAM and SCHEDULE are set, returns true, after replaying the schedule if this is that program. */
 function isRepeated(name: string, machine: Machine, options: ExploreOptions): boolean {
   const { PROGRAM, SCHEDULE } = process.env;
   if (PROGRAM === undefined || SCHEDULE === undefined) return false;
@@ -289,7 +289,7 @@ function isRepeated(name: string, machine: Machine, options: ExploreOptions): bo
     const wanted = left.shift();
     const found = choices.find((c) => c.thread === wanted?.thread && c.act === wanted.act);
     if (wanted !== undefined && found === undefined)
-      throw new Error('the schedule can be followed');
+      throw new Error('the schedule cannot be followed');
     if (wanted === undefined && options.races !== false) machine.checkRaces();
     return found;
   });
@@ -297,7 +297,7 @@ function isRepeated(name: string, machine: Machine, options: ExploreOptions): bo
   return true;
 }
 
-/** Whole numbers below `limit`, the same for the same seed (mulberry32). */
+/** Returns a seeded generator (mulberry32) of integers below `limit`. */
 function randomFrom(seed: number): (limit: number) => number {
   let state = seed | 0;
   return (limit) => {

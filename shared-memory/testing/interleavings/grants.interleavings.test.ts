@@ -1,6 +1,6 @@
 /**
- * A thread passes over positions that were granted to streams of others, while more are granted, a thread
- * dies between two stores of a grant, and the tail moves to where others have written without a sequencer.
+ * A reader skips the positions of other streams. Meanwhile, more positions are granted, a thread dies in
+ * the middle of a grant, and the tail jumps over positions that were written without a sequencer.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -25,7 +25,7 @@ type Pass = (memory: SequencerMemory, from: number, to: number) => number;
 
 const passing: Pass = (memory, from, to) => memory.nextOf(WANTED, from, to);
 
-/** Broken on purpose: what has been loaded counts, whatever the tail is by now. */
+/** Broken on purpose: trusts the loaded words without checking the tail again. */
 const believing: Pass = (memory, from, to) => {
   memory.knowsGrants = () => true;
   return memory.nextOf(WANTED, from, to);
@@ -38,7 +38,7 @@ function grant(memory: SequencerMemory, owner: number, stream: number): number {
   return position;
 }
 
-/** `a` may die inside; the next to build moves the tail by one more and goes on for `b`. */
+/** `a` may die with the lock. The rebuild then advances the tail by one more, and `b` continues. */
 function program(pass: Pass, raise = 0): Program {
   const buffer = allocateSequencer({ backpointers: 4, streamsMax: 2, grantsKept: KEPT });
   const memory = (): SequencerMemory => quietly(() => new SequencerMemory(buffer));
@@ -68,7 +68,7 @@ function program(pass: Pass, raise = 0): Program {
     killable: ['a'],
     atEnd(glance) {
       const passed = glance.thread('reader').outcome as number;
-      // Else `a` has died before it, and the first position is foreign.
+      // Otherwise `a` died before its grant, and the first position belongs to another stream.
       const isWanted = raise > 0 || glance.thread('a').notes.includes('granted');
       if (isWanted) assert.is(passed, 0, 'nothing of the stream is passed over');
     },
@@ -76,7 +76,7 @@ function program(pass: Pass, raise = 0): Program {
 }
 
 for (const kills of someOf([0, 1], 1)) {
-  grants(`nothing that is wanted is passed over, kills=${kills}`, () => {
+  grants(`no position of the wanted stream is skipped, kills=${kills}`, () => {
     explore(`grants kills ${kills}`, () => program(passing), { kills });
     explore(`grants and a raised tail kills ${kills}`, () => program(passing, 1), { kills });
   });
@@ -86,7 +86,7 @@ grants('random executions have no race by vector clocks', () => {
   sample('grants uniform', () => program(passing), { seed: 7, executions: 300, kills: 1 });
 });
 
-grants('finds a reader that does not look at the tail again', () => {
+grants('finds a reader that does not check the tail again', () => {
   assertFinds(/nothing of the stream is passed over/, () =>
     explore('mutant tail not looked at', () => program(believing)),
   );

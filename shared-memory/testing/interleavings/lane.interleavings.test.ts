@@ -1,6 +1,6 @@
 /**
- * A Lane compares the notices, and looks at nothing else: against a thread that seals, raises a notice, and
- * waits for those in flight.
+ * A Lane checks only the notice count. These programs race it against a thread that seals, posts a notice
+ * and waits for all flights.
  */
 
 import { suite } from 'uvu';
@@ -50,7 +50,7 @@ const tableOn = (memory: Memory): ThreadTable => quietly(() => new ThreadTable(m
 const sequencerOn = (memory: Memory): SequencerMemory =>
   quietly(() => new SequencerMemory(memory.sequencer));
 
-/** The lane of a thread that has looked at everything before the program begins. */
+/** Creates the lane of a thread that has checked all conditions before the program begins. */
 function laneOn(memory: Memory, thread: number, threads: ThreadTable): Lane {
   const unit = viewsOn(memory.unit);
   const incarnation = WRITERS[thread];
@@ -73,7 +73,7 @@ const inFlight: Append = (memory, thread) => {
   return position;
 };
 
-/** Broken on purpose: the notices are loaded, then the thread announces itself. */
+/** Broken on purpose: loads the notice count before entering the flight. */
 const looksEarly: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const early = threads.notices();
@@ -91,7 +91,7 @@ const CONDITIONS: Readonly<Record<string, Stop>> = {
   'the sequencer is sealed': (memory) => sequencerOn(memory).seal(EPOCH),
 };
 
-/** What the thread that waits is sure of. */
+/** What the waiting thread has observed after its wait. */
 interface Known {
   readonly tail: number;
   readonly words: readonly number[];
@@ -142,7 +142,7 @@ for (const [what, stop] of Object.entries(CONDITIONS)) {
     });
   }
 
-  lanes(`finds a look at the notices before the announcement: ${what}`, () => {
+  lanes(`finds a notice check that comes before the flight: ${what}`, () => {
     assertFinds(/is (written|granted) after/, () =>
       explore(`early look, ${what}`, () => against(stop, looksEarly, 1), { races: false }),
     );

@@ -1,6 +1,6 @@
 /**
- * A program's threads and memory as a machine that takes one step at a time, and takes it back.
- * A choice is which thread goes on, is killed for good, or has its deadline.
+ * Executes a program's threads one memory access at a time, and can undo each step. A Choice selects the
+ * thread that runs next, is killed, or times out in a wait.
  */
 import { type HistoryNode, ThreadHistory } from './thread-history.ts';
 import { type Access, addressOf, assertNoConstant, isPlain, mayWrite } from './watched-memory.ts';
@@ -16,7 +16,7 @@ export interface ThreadView {
 
 export interface Glance {
   thread(name: string): ThreadView;
-  /** Deadlines that have passed so far. */
+  /** The number of waits that have timed out so far. */
   readonly deadlines: number;
   readonly kills: number;
 }
@@ -28,17 +28,17 @@ export interface Region {
 }
 
 export interface Program {
-  /** By name; each builds its own views. */
+  /** The threads' functions, by name. Each must create its own views of shared memory. */
   readonly threads: Readonly<Record<string, () => unknown>>;
-  /** Threads that begin once those named have ended or were killed, as after an awaited exit. */
+  /** For each thread, the threads that must have finished or been killed before it starts. */
   readonly startsAfter?: Readonly<Record<string, readonly string[]>>;
-  /** Threads that may be killed; all of them if absent. */
+  /** The threads that may be killed. The default is all threads. */
   readonly killable?: readonly string[];
-  /** Where reading races with writing on purpose (seqlock): what was read is confirmed later. */
+  /** Regions where reads may race with writes by design, because they are validated later (seqlock). */
   readonly racyReads?: readonly Region[];
-  /** Throws if the state is bad; called in each state. The memory may be looked at directly. */
+  /** An invariant that is checked in every state, and throws if violated. It may read the memory directly. */
   readonly always?: (glance: Glance) => void;
-  /** The same, for states in which nothing can happen any more. */
+  /** Like `always`, but checked only in final states. */
   readonly atEnd?: (glance: Glance) => void;
 }
 
@@ -49,7 +49,7 @@ export interface Choice {
   readonly act: (typeof Act)[keyof typeof Act];
 }
 
-/** Queued up by Atomics.wait and not notified yet. */
+/** A thread that is blocked in Atomics.wait() and has not been notified. */
 interface Waiter {
   readonly thread: number;
   readonly at: number;
@@ -78,7 +78,7 @@ export interface Undo {
 
 export interface Limits {
   readonly kills: number;
-  /** A deadline may pass at any time, or only when nothing else can happen. */
+  /** Whether a wait may time out at any time, or only when no thread can run. */
   readonly deadlines: 'any time' | 'when stuck';
 }
 
@@ -117,12 +117,12 @@ export class Machine implements Glance {
     return { state: found.state, outcome: found.node.outcome, notes: found.node.notes };
   }
 
-  /** Times that a thread's function was run. */
+  /** The number of times that a thread's function was run. */
   get replays(): number {
     return this.threads.reduce((sum, thread) => sum + thread.history.count, 0);
   }
 
-  /** Steps first, in the order of the threads; then deadlines, then kills. */
+  /** Returns the possible choices: first steps in thread order, then timeouts, then kills. */
   choices(): Choice[] {
     const found: Choice[] = [];
     this.threads.forEach((_thread, thread) => {
@@ -147,7 +147,7 @@ export class Machine implements Glance {
     return this.#canStep(thread);
   }
 
-  /** Everything that the future depends on, the checks included. */
+  /** Returns a key for everything that later steps and the checks depend on. */
   key(): string {
     const [a, b] = this.#hashes;
     let key = `${a},${b},${this.deadlines}`;
@@ -157,7 +157,7 @@ export class Machine implements Glance {
     return key;
   }
 
-  /** Does it. Throws what the thread throws, or what the checks say of the new state. */
+  /** Executes a choice, and returns the information that revert() needs to undo it. */
   apply(choice: Choice): Undo {
     const thread = this.threads[choice.thread];
     const access = choice.act === Act.KILL ? undefined : thread.node.pending;
@@ -187,7 +187,7 @@ export class Machine implements Glance {
     if (bytes > 4) words[word + 1] = undo.high;
   }
 
-  /** Throws if the state is a violation. `atEnd`: nothing can happen any more. */
+  /** Throws if a thread has failed or an invariant is violated. `atEnd` is true in a final state. */
   check(atEnd: boolean): void {
     for (const { name, node } of this.threads) {
       if (node.error === undefined) continue;
@@ -199,8 +199,8 @@ export class Machine implements Glance {
   }
 
   /**
-   * Throws if two threads could now touch the same bytes at the same time, one of them plainly and
-   * one of them writing. Over all states this finds every data race that any execution has.
+   * Throws if the next accesses of two runnable threads overlap, and at least one is non-atomic and at
+   * least one is a write. Checked in all states, this finds every data race of every execution.
    */
   checkRaces(): void {
     for (let i = 1; i < this.threads.length; i++) {
@@ -252,7 +252,7 @@ export class Machine implements Glance {
     return access.kind === 'notify' ? this.#notify(access.at, Number(access.operand)) : result;
   }
 
-  /** First come, first served. */
+  /** Wakes up to `most` waiters in FIFO order. */
   #notify(at: number, most: number): number {
     const woken = new Set(this.#waiters.filter((waiter) => waiter.at === at).slice(0, most));
     if (woken.size > 0) this.#waiters = this.#waiters.filter((waiter) => !woken.has(waiter));
@@ -287,7 +287,7 @@ export class Machine implements Glance {
   }
 }
 
-/** A hash of one word at its place; that of the memory is the exclusive or of all. */
+/** Hashes one word together with its address. The hash of the memory is the XOR of these hashes. */
 function mix(address: number, value: number, seed: number): number {
   let mixed = Math.imul(address ^ seed, 0xc2b2_ae35) ^ Math.imul(value, seed | 1);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x2c1b_3c6d);

@@ -20,11 +20,11 @@ interface Shape {
   readonly ringWords: number;
   /** Words of each record, the length word included. */
   readonly lengths: readonly number[];
-  /** Records shown with one publish. */
+  /** The number of records per publish(). */
   readonly batch: number;
   /** Words ever published when the program begins. */
   readonly start: number;
-  /** Looks of the receiver. */
+  /** How often the receiver polls. */
   readonly looks: number;
 }
 
@@ -37,7 +37,7 @@ const send: Send = (sender, length, content) => {
   return true;
 };
 
-/** Broken on purpose: the receiver is shown a record that is filled later. */
+/** Broken on purpose: publishes a record before filling it. */
 const publishFirst: Send = (sender, length, content) => {
   const index = sender.claim(length);
   if (index === NO_RECORD) return false;
@@ -64,7 +64,7 @@ function sendAll(words: Int32Array, shape: Shape, first: number, sendOne: Send):
   return sent;
 }
 
-/** Notes each record, as [length, content, content ...]. */
+/** Records each received record as [length, ...content]. */
 function receive(words: Int32Array, shape: Shape, looks: number): void {
   const receiver = new MailboxReceiver(words, 0, shape.ringWords);
   for (let look = 0; look < looks; look++) {
@@ -90,7 +90,7 @@ const record = (length: number, content: number): number[] => [
   ...Array.from({ length: length - 1 }, () => content),
 ];
 
-/** What a sender published for certain; one more batch may be out when it was killed. */
+/** Returns what a sender has certainly published. A killed sender may have published one more batch. */
 function publishedBy(glance: Glance, name: string): number {
   return Math.max(0, ...glance.thread(name).notes.map(Number));
 }
@@ -183,7 +183,7 @@ mailbox('a successor of the receiver gets everything that was not released', () 
         const first = contents(glance.thread('receiver').notes);
         const rest = contents([...glance.thread('heir').notes, ...leftIn(words, FULL)]);
         const sent = publishedBy(glance, 'sender');
-        // The record that the dead one was reading is received again, or was released.
+        // The record that the dead receiver was reading is received again, unless it was released.
         const again = first.at(-1) === rest[0] && glance.thread('receiver').state === 'killed';
         const all = [...first, ...rest.slice(again ? 1 : 0)];
         assert.equal(

@@ -1,4 +1,4 @@
-/** A gateway says which threads live, while another thread reads it. */
+/** A gateway publishes the live threads while another thread reads them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allocateProcessTable, ProcessTable } from '../../process-table.ts';
@@ -8,7 +8,7 @@ import { quietly } from './watched-memory.ts';
 
 const processes = suite('processes interleavings');
 
-/** Of the threads up to this one, it alone lives. */
+/** Reports that `thread` is the only live thread among those up to it. */
 function say(table: ProcessTable, thread: number): void {
   table.setLiving(new Map([[0, { upTo: thread, living: [[thread, 0]] }]]));
 }
@@ -17,7 +17,7 @@ type Write = (table: ProcessTable, buffer: SharedArrayBuffer) => void;
 
 const writeWell: Write = (table) => say(table, 5);
 
-/** Broken on purpose: it changes the list that is valid. */
+/** Broken on purpose: overwrites the list that is currently valid. */
 const writeInPlace: Write = (_table, buffer) => {
   const words = new Int32Array(buffer);
   const [version, upTo, thread] = [2, 18, 20];
@@ -26,7 +26,7 @@ const writeInPlace: Write = (_table, buffer) => {
   Atomics.add(words, version, 2);
 };
 
-/** The gateway may die. Otherwise its successor writes the very list that the thread began to read. */
+/** The gateway may die. Its successor then rewrites the same list that the reader began to read. */
 function read(write: Write): Program {
   const buffer = allocateProcessTable();
   const view = (): ProcessTable => quietly(() => new ProcessTable(buffer));
@@ -50,7 +50,7 @@ function read(write: Write): Program {
   };
 }
 
-processes('a reader sees what was said at one time, even if the gateway dies', () => {
+processes('a reader sees one consistent report, even if the gateway dies', () => {
   explore('processes', () => read(writeWell), { kills: 1 });
 });
 

@@ -1,13 +1,15 @@
 /**
- * Data races of one execution, by vector clocks: two accesses to the same byte, one of them plain
- * and one of them writing, that no chain of program order, atomics that read each other's stores,
- * notifications and awaited exits puts in order. Finds a race even if the two are far apart.
+ * Finds the data races of one execution with vector clocks, even between accesses that are far apart.
+ *
+ * A race is two unordered accesses to the same byte, of which at least one is non-atomic and at least one
+ * is a write. Accesses are ordered by program order, by an atomic load that reads an atomic store, by
+ * notifications and by awaited exits.
  */
 import { type Access, isPlain, mayWrite, nameOf } from './watched-memory.ts';
 
 type Clock = number[];
 
-/** The latest accesses of each thread to one byte, as that thread's own time. */
+/** The last accesses of each thread to one byte, each on that thread's own clock. */
 interface ByteRecord {
   readonly plainReads: Clock;
   readonly plainWrites: Clock;
@@ -26,14 +28,16 @@ export class RaceDetector {
     this.#clocks = zero.map((_, thread) => zero.map((_time, other) => (other === thread ? 1 : 0)));
   }
 
-  /** `thread` goes on after the end of `other`, or was notified by it. */
+  /** Orders `thread` after `other`, because it waited for the exit of `other` or was notified by it. */
   join(thread: number, other: number): void {
     merge(this.#clocks[thread], this.#clocks[other]);
   }
 
   /**
-   * Takes in an access; `wrote`: it changed the word, or stored it again. A description of the race
-   * if it is one. `mayRace`: it is a read that is confirmed later.
+   * Records an access. Returns a description if it races with an earlier access.
+   *
+   * @param wrote Whether the access stored a value, even an unchanged one.
+   * @param mayRace Whether it is a read that is allowed to race, because it is validated later.
    */
   take(thread: number, access: Access, wrote: boolean, mayRace: boolean): string | undefined {
     const clock = this.#clocks[thread];
@@ -50,7 +54,7 @@ export class RaceDetector {
       if (!mayRace && against.some((times) => isAhead(times, clock, thread))) {
         race = `data race: ${access.kind} at ${nameOf(access.at)}, not ordered with one before`;
       }
-      // A read that may race leaves no trace: the write that comes next may race with it as well.
+      // Do not record a read that may race, because the next write may race with it too.
       if (mayRace) continue;
       if (wrote) (plain ? record.plainWrites : record.atomicWrites)[thread] = clock[thread];
       else (plain ? record.plainReads : record.atomicReads)[thread] = clock[thread];
@@ -70,7 +74,7 @@ export class RaceDetector {
   }
 }
 
-/** Some other thread's access lies beyond what `clock` knows of that thread. */
+/** Returns true if another thread has an access that `clock` is not ordered after. */
 function isAhead(times: Clock, clock: Clock, thread: number): boolean {
   return times.some((time, other) => other !== thread && time > clock[other]);
 }

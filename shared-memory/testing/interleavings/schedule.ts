@@ -1,6 +1,6 @@
 /**
- * A schedule as text: `A*3 B !A ~C` lets the thread A take three steps and B one, kills A, and lets
- * the deadline of C pass.
+ * Formats and parses schedules. In `A*3 B !A ~C`, thread A takes three steps, B takes one, A is killed, and
+ * the wait of C times out.
  */
 import { Act, type Choice } from './machine.ts';
 
@@ -27,7 +27,7 @@ export function parseSchedule(text: string, names: readonly string[]): Choice[] 
     const act = part[0] === '!' ? Act.KILL : part[0] === '~' ? Act.DEADLINE : Act.STEP;
     const [name, times] = (act === Act.STEP ? part : part.slice(1)).split('*');
     const thread = names.indexOf(name);
-    if (thread < 0) throw new Error(`the schedule names a thread: ${part}, of ${names.join(', ')}`);
+    if (thread < 0) throw new Error(`unknown thread: ${part}, threads=${names.join(', ')}`);
     for (let i = 0; i < Number(times ?? 1); i++) choices.push({ thread, act });
   }
   return choices;

@@ -1,6 +1,6 @@
 /**
- * The sequencer's step under its lock: against another one, a death inside, a seal that reads the
- * tail, and a new build of the stream state.
+ * Races a grant under the sequencer's lock against another grant, the death of the lock holder, a seal that
+ * reads the tail, and a rebuild of the stream state.
  */
 
 import { suite } from 'uvu';
@@ -24,7 +24,7 @@ const SEALER = 20;
 const EPOCH = 1;
 const STREAM = 5;
 const OTHER_STREAM = 6;
-/** Looks at the lock or at those in flight. */
+/** How often a waiting thread polls the lock or the flights. */
 const LOOKS = 2;
 const LOCK = LOCK_OFFSET / WORD_BYTES;
 
@@ -42,12 +42,12 @@ function allocate(): SharedArrayBuffer {
   return buffer;
 }
 
-/** One position, linked into the stream as well. */
+/** Grants one position, and links it into the stream. */
 function step(memory: SequencerMemory): number {
   return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords), 0);
 }
 
-/** A step for a thread that has entered by `enter`; -1: another one is inside. */
+/** Returns a grant that locks with `enter`. The grant returns -1 if another thread holds the lock. */
 function lockedStep(enter: (memory: SequencerMemory, owner: number) => boolean): Grant {
   return (buffer, owner) => {
     const memory = viewOn(buffer);
@@ -72,7 +72,7 @@ interface LockOptions {
   readonly awaits?: boolean;
 }
 
-/** Two that grant, `a` twice; the supervisor of `a`, which dies, and of a thread that never was. */
+/** Two granting threads (`a` grants twice), and supervisors for `a` and for a thread that never existed. */
 function locking({ grant = entering, take = breaking, awaits = true }: LockOptions = {}): Program {
   const buffer = allocate();
   const after = new SequencerMemory(buffer);
@@ -129,7 +129,7 @@ const grantLocked: Grant = (buffer, owner, epoch) => {
   return position;
 };
 
-/** Broken on purpose: the epoch is looked at, then the lock is taken. */
+/** Broken on purpose: checks the epoch before taking the lock. */
 const looksFirst: Grant = (buffer, owner, epoch) => {
   const memory = viewOn(buffer);
   if (!memory.serves(epoch) || !memory.tryLock(owner)) return -1;
@@ -138,7 +138,7 @@ const looksFirst: Grant = (buffer, owner, epoch) => {
   return position;
 };
 
-/** Broken on purpose: the tail follows after the lock was given back. */
+/** Broken on purpose: advances the tail after releasing the lock. */
 const advancesLate: Grant = (buffer, owner, epoch) => {
   const memory = viewOn(buffer);
   if (!memory.tryLock(owner)) return -1;
@@ -150,7 +150,7 @@ const advancesLate: Grant = (buffer, owner, epoch) => {
 
 type Seal = (memory: SequencerMemory) => number | undefined;
 
-/** The tail, once the lock was seen free; undefined: not yet. */
+/** Seals, and returns the tail once the lock is seen free. Returns undefined if it is still held. */
 const sealThenLook: Seal = (memory) => {
   memory.seal(EPOCH);
   for (let look = 0; look < LOOKS; look++) if (memory.lockOwner() === 0) return memory.tail();
@@ -164,13 +164,13 @@ const looksThenSeals: Seal = (memory) => {
   return memory.tail();
 };
 
-/** Broken on purpose: the thread that is inside is not waited for. */
+/** Broken on purpose: does not wait for the lock holder. */
 const sealsOnly: Seal = (memory) => {
   memory.seal(EPOCH);
   return memory.tail();
 };
 
-/** Broken on purpose: the tail is read, then the lock is looked at. */
+/** Broken on purpose: reads the tail before checking the lock. */
 const readsEarly: Seal = (memory) => {
   memory.seal(EPOCH);
   const tail = memory.tail();
@@ -188,7 +188,10 @@ function assertCovered(glance: Glance, tail: number, now: number): void {
   assert.is(new Set(granted).size, granted.length, 'a position is granted once');
 }
 
-/** Two that grant in the epoch that is sealed; the thread that died inside is cleared, then sealed again. */
+/**
+ * Two threads grant while their epoch is sealed. If the lock holder dies, it is cleared and the seal
+ * repeated.
+ */
 function sealing(grant: Grant, seal: Seal = sealThenLook): Program {
   const buffer = allocate();
   const after = new SequencerMemory(buffer);
@@ -250,7 +253,7 @@ const BUILT = [7, 5, -1, -1];
 const HISTORY_START = 3;
 const PROJECTION = 0;
 
-/** In their order: demand, publication of the new epoch, build. */
+/** The steps of a rebuild, in order: require the build, publish the new epoch, build. */
 interface BuildSteps {
   readonly before: (memory: SequencerMemory, publish: () => void) => void;
   readonly build: (memory: SequencerMemory) => void;
@@ -269,7 +272,7 @@ const buildSteps: BuildSteps = {
   },
 };
 
-/** Broken on purpose: the new epoch is known before a build is asked for. */
+/** Broken on purpose: publishes the new epoch before requiring a build. */
 const publishesFirst: BuildSteps = {
   ...buildSteps,
   before(memory, publish) {
@@ -278,7 +281,7 @@ const publishesFirst: BuildSteps = {
   },
 };
 
-/** Broken on purpose: built is said when no thread has entered yet. */
+/** Broken on purpose: marks the state as built before taking the lock. */
 const saysBuiltFirst: BuildSteps = {
   ...buildSteps,
   before(memory, publish) {
@@ -287,7 +290,7 @@ const saysBuiltFirst: BuildSteps = {
   },
 };
 
-/** One dies in the old epoch; the state is built again while another asks in the new one. */
+/** One thread dies in the old epoch. The state is rebuilt while another thread asks in the new epoch. */
 function rebuilding(steps: BuildSteps): Program {
   const buffer = allocate();
   const layout = new SharedArrayBuffer(WORD_BYTES);
@@ -344,9 +347,12 @@ function rebuilding(steps: BuildSteps): Program {
 }
 
 for (const kills of someOf([1, 0], 1)) {
-  locks(`one is inside, and a dead owner until its lock is broken, kills=${kills}`, () => {
-    explore(`lock kills ${kills}`, locking, { kills });
-  });
+  locks(
+    `the lock has one holder, and a dead one keeps it until it is broken, kills=${kills}`,
+    () => {
+      explore(`lock kills ${kills}`, locking, { kills });
+    },
+  );
 
   locks(`a sealed tail covers every grant, kills=${kills}`, () => {
     explore(`seal and grant kills ${kills}`, () => sealing(grantLocked), { kills });
@@ -365,7 +371,7 @@ locks('random executions have no race by vector clocks', () => {
   sample('rebuild uniform', () => rebuilding(buildSteps), options);
 });
 
-locks('finds a lock that is looked at, then stored', () => {
+locks('finds a lock that is taken with a separate load and store', () => {
   const looking: Grant = (buffer, owner, epoch) =>
     lockedStep((memory) => {
       if (memory.lockOwner() !== 0) return false;
@@ -410,13 +416,13 @@ for (const [what, program] of sealMutants) {
   });
 }
 
-locks('finds an epoch that is known before its build is asked for', () => {
+locks('finds an epoch that is published before its build is required', () => {
   assertFinds(/sees what was built/, () =>
     explore('mutant publish first', () => rebuilding(publishesFirst)),
   );
 });
 
-locks('finds a build that is told before it is there', () => {
+locks('finds a build that is published before it is complete', () => {
   assertFinds(/sees what was built/, () =>
     explore('mutant built first', () => rebuilding(saysBuiltFirst)),
   );

@@ -1,4 +1,4 @@
-/** A session that is ended while its thread goes on. */
+/** Races the expiry of a session against its thread, which is still running. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allocateViewTable, ViewTable } from '../../view-table.ts';
@@ -14,7 +14,7 @@ type End = (table: ViewTable, buffer: SharedArrayBuffer, seen: number) => boolea
 
 const endWell: End = (table, _buffer, seen) => table.endSession(0, seen);
 
-/** Broken on purpose: looks whether the thread has beaten, and ends the session by a store. */
+/** Broken on purpose: checks the heartbeat and ends the session in two separate steps. */
 const endLater: End = (table, buffer, seen) => {
   if (table.beats(0) !== seen) return false;
   const words = new Int32Array(buffer);
@@ -22,7 +22,7 @@ const endLater: End = (table, buffer, seen) => {
   return true;
 };
 
-/** A thread beats again, and asks for something by its session, while two others are about to end it. */
+/** A thread sends a heartbeat and uses its session, while two other threads try to end the session. */
 function stalled(end: End): Program {
   const buffer = allocateViewTable(1);
   const view = (): ViewTable => quietly(() => new ViewTable(buffer));
@@ -53,12 +53,15 @@ function stalled(end: End): Program {
 }
 
 for (const kills of someOf([1, 0], 1)) {
-  sessions(`a thread that goes on keeps its session, or is told, kills=${kills}`, () => {
-    explore(`sessions kills ${kills}`, () => stalled(endWell), { kills });
-  });
+  sessions(
+    `a thread that resumes keeps its session or learns that it ended, kills=${kills}`,
+    () => {
+      explore(`sessions kills ${kills}`, () => stalled(endWell), { kills });
+    },
+  );
 }
 
-sessions('ends a session only if its thread has not beaten since it was looked at', () => {
+sessions('ends a session only if there was no heartbeat since the last check', () => {
   assertFinds(/that it goes on does/, () =>
     explore('mutant session ended in two steps', () => stalled(endLater)),
   );

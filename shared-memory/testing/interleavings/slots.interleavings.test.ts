@@ -39,7 +39,7 @@ function write(unit: SharedArrayBuffer, chunk: number, address: number, content:
   return memory.slots.tryWrite(address, referenceTo(offset));
 }
 
-/** One lap below is reclaimed and cleared plainly; a slot word is checked after it was loaded. */
+/** The region where racy reads are allowed: it is cleared without atomics, and readers validate later. */
 function clearedSlots(unit: SharedArrayBuffer): Region {
   return { buffer: unit, from: FIRST_SLOT_BYTE, to: unit.byteLength };
 }
@@ -100,8 +100,8 @@ type Read = (unit: SharedArrayBuffer, address: number) => unknown;
 const readWell: Read = (unit, address) => readEntry(viewsOn(unit), address, address);
 
 /**
- * Address 0 is written. The unit trims and reclaims it; address 2, of the next lap, gets the same
- * slot and its entry the same bytes. Readers stand anywhere.
+ * Address 0 is written, trimmed and reclaimed. Address 2, in the next lap, then reuses its slot and its
+ * entry bytes. Readers run at any point.
  */
 function nextLap(read: Read, readers: readonly number[]): Program {
   const unit = allocateSmallUnit();
@@ -143,7 +143,7 @@ function nextLap(read: Read, readers: readonly number[]): Program {
   };
 }
 
-/** Broken on purpose: the address limit is looked at when the slot has been loaded. */
+/** Broken on purpose: checks the address limit after loading the slot. */
 class SlotFirst extends Slots {
   override look(address: number): SlotOutcome {
     const word = this.load(address);
@@ -154,7 +154,7 @@ class SlotFirst extends Slots {
   }
 }
 
-/** Broken on purpose: every address fits, so that locate() takes the slot of the lap below. */
+/** Broken on purpose: has no address limit, so locate() uses the slot of the previous lap. */
 class NoLimit extends Slots {
   override addressLimit(): number {
     return Number.MAX_SAFE_INTEGER;
@@ -168,7 +168,7 @@ const readUnlimited: Read = (unit, address) => {
   return readEntry({ reader, words }, address, address);
 };
 
-/** Broken on purpose: the watermark is looked at before the slot. */
+/** Broken on purpose: checks the watermark before loading the slot. */
 class WatermarkFirst extends Slots {
   override look(address: number): SlotOutcome {
     if (address < this.watermark()) return TRIMMED;
@@ -179,7 +179,7 @@ class WatermarkFirst extends Slots {
   }
 }
 
-/** Address 2 is never written by this program: what a looker takes for it is not its entry. */
+/** This program never writes address 2, so any entry that a reader finds there is wrong. */
 function lookAt(View: typeof Slots): Read {
   return (unit, address) => {
     const view = quietly(() => new View(unit, FIRST_SLOT_BYTE));
@@ -190,7 +190,7 @@ function lookAt(View: typeof Slots): Read {
 
 function lookers(View: typeof Slots): Program {
   const program = nextLap(lookAt(View), [0, 2]);
-  // No thread writes address 2: it is never there.
+  // Remove the writer, so that address 2 is never written.
   const { writer, ...threads } = program.threads;
   assert.type(writer, 'function');
   return { ...program, threads, startsAfter: {} };
@@ -232,7 +232,7 @@ function limitReader(): Program {
   };
 }
 
-/** A trim far above all slots, and a claim in between: no slot there serves it. */
+/** A trim far above all slots races with a claim below it, for which there is no slot. */
 function trimBeyond(raise: (unit: SharedArrayBuffer, address: number) => void): Program {
   const unit = allocateSmallUnit();
   const memory = new UnitMemory(unit);
@@ -252,8 +252,8 @@ function trimBeyond(raise: (unit: SharedArrayBuffer, address: number) => void): 
 }
 
 /**
- * A write in the flight in which its position was granted looks at no watermark. A trim passes it, waits,
- * and gives the slot to the next lap.
+ * A write in the flight that granted its position does not check the watermark. A trim passes the position,
+ * waits for flights, and reuses the slot for the next lap.
  */
 function grantedWrite(flies: boolean): Program {
   const unit = allocateSmallUnit();
@@ -308,7 +308,7 @@ for (const kills of someOf([1, 0], 1)) {
     explore(`trim beyond kills ${kills}`, () => trimBeyond(raise), { kills });
   });
 
-  slots(`two writers: one wins, the other is told, kills=${kills}`, () => {
+  slots(`one of two writers wins, and the other gets WRITTEN, kills=${kills}`, () => {
     explore(`two writers kills ${kills}`, twoWriters, { kills });
   });
 
@@ -316,7 +316,7 @@ for (const kills of someOf([1, 0], 1)) {
     explore(`writer and filler kills ${kills}`, writerAndFiller, { kills });
   });
 
-  slots(`a reader never takes bytes of another entry, kills=${kills}`, () => {
+  slots(`a reader never returns bytes of another entry, kills=${kills}`, () => {
     for (const readers of [[0], [2], [0, 2]]) {
       const name = `next lap readers ${readers} kills ${kills}`;
       explore(name, () => nextLap(readWell, readers), { kills });
@@ -338,17 +338,17 @@ slots('finds a reader that does not confirm', () => {
   );
 });
 
-slots('finds a reader that takes the slot of the lap below', () => {
+slots('finds a reader that uses the slot of the previous lap', () => {
   assertFinds(/bytes of this entry/, () =>
     explore('mutant no limit', () => nextLap(readUnlimited, [2])),
   );
 });
 
-slots('finds a look that loads the slot before the limit', () => {
+slots('finds a read that loads the slot before the limit', () => {
   assertFinds(/bytes of this entry/, () => explore('mutant slot first', () => lookers(SlotFirst)));
 });
 
-slots('finds a look that loads the watermark before the slot', () => {
+slots('finds a read that loads the watermark before the slot', () => {
   assertFinds(/outcome 4 of address 0/, () =>
     explore('mutant watermark first', () => lookers(WatermarkFirst)),
   );

@@ -1,22 +1,23 @@
 /**
- * A thread by what it has seen. A thread is a plain synchronous function; between two accesses it
- * is a function of the results so far. So its state is a node in a tree of results, and the
- * function is run once for each node, from the start, with the recorded results (prefix replay):
- * at its first new access a private value is thrown, and that access is the node's.
+ * Represents a thread's state by the results of its memory accesses so far.
  *
- * Conditions: no clock, no randomness, nothing shared with other threads but the memory, and no
- * `catch` that swallows everything.
+ * A thread is a deterministic, synchronous function, so its states form a tree of results. To compute a
+ * node, the function is run from the start with the recorded results (prefix replay). Its first new access
+ * throws a private value to stop it, and becomes the node's pending access.
+ *
+ * The function must not use clocks or randomness, share anything but the memory with other threads, or have
+ * a `catch` that swallows all exceptions.
  */
 import { type Access, recording } from './watched-memory.ts';
 
 export interface HistoryNode {
   readonly id: number;
-  /** What the thread does next; undefined when it has ended. */
+  /** The thread's next access, or undefined if it has finished. */
   readonly pending: Access | undefined;
-  /** What the thread returned or threw, once it has ended. */
+  /** What the thread returned or threw, once it has finished. */
   readonly outcome: unknown;
   readonly error: unknown;
-  /** What the thread has said with note() so far. */
+  /** The values that the thread has passed to note() so far. */
   readonly notes: readonly unknown[];
   readonly parent: HistoryNode | undefined;
   /** The result of the parent's access. */
@@ -24,12 +25,12 @@ export interface HistoryNode {
   readonly children: Map<unknown, HistoryNode>;
 }
 
-/** Thrown through the thread's function to stop it; never seen by it. */
+/** Thrown through the thread's function to stop it. The function must not catch it. */
 const SUSPEND = Symbol('suspended');
 
 let notes: unknown[] = [];
 
-/** Says something to the program's checks, as part of the access before it. */
+/** Records a value for the program's checks, atomically with the preceding access. */
 export function note(what: unknown): void {
   notes.push(what);
 }
@@ -44,12 +45,12 @@ export class ThreadHistory {
     this.root = this.#node(undefined, undefined);
   }
 
-  /** Nodes so far: times that the function was run. */
+  /** The number of nodes, which equals the number of times that the function was run. */
   get count(): number {
     return this.#count;
   }
 
-  /** The state after the pending access of `node` has had `result`. */
+  /** Returns the state that follows `node` if its pending access yields `result`. */
   after(node: HistoryNode, result: unknown): HistoryNode {
     let child = node.children.get(result);
     if (child === undefined) {
@@ -72,13 +73,13 @@ export class ThreadHistory {
       outcome = recording(
         (access) => {
           if (step === past.length) {
-            // The first one: a `finally` may make another while the thread is stopped.
+            // Record only the first access: a `finally` block may make another while the stack unwinds.
             pending ??= access;
             throw SUSPEND;
           }
           const { access: expected, result: recorded } = past[step++];
           if (access.at !== expected.at || access.kind !== expected.kind) {
-            throw new Error('a thread does the same when it is run again');
+            throw new Error('a thread behaved differently when it was replayed');
           }
           return recorded;
         },
@@ -97,7 +98,7 @@ function pastOf(
 ): { access: Access; result: unknown }[] {
   const past: { access: Access; result: unknown }[] = [];
   for (let at = node, next = result; at !== undefined; next = at.result, at = at.parent) {
-    if (at.pending === undefined) throw new Error('a thread that has ended does nothing');
+    if (at.pending === undefined) throw new Error('a finished thread has no next access');
     past.push({ access: at.pending, result: next });
   }
   return past.reverse();

@@ -1,4 +1,4 @@
-/** A storage unit as small as it gets, and the things that threads do to it. */
+/** A minimal storage unit, and helpers that the explored programs use to write and read it. */
 import { ENTRY_HEADER_BYTES, ENTRY_HEADER_WORDS, EntryKind } from '../../entry-layout.ts';
 import { stageHeader } from '../../entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../slots-layout.ts';
@@ -18,7 +18,7 @@ const NO_HEADERS = new Int32Array(0);
 export const allocateSmallUnit = (sizes: Partial<UnitSizes> = {}): SharedArrayBuffer =>
   allocateUnit({ ...SIZES, ...sizes });
 
-/** The calling thread's views; the sizes that they read are constants. */
+/** Creates the calling thread's views. The sizes that they read are treated as constants. */
 export const viewsOn = (unit: SharedArrayBuffer): UnitMemory => quietly(() => new UnitMemory(unit));
 
 export const referenceTo = (offset: number): number => offset >> REFERENCE_SHIFT;
@@ -38,13 +38,13 @@ export function stageEntry(
   for (let i = 0; i < PAYLOAD_WORDS; i++) memory.words[payload + i] = content;
 }
 
-/** Where the i-th entry of a chunk would be. */
+/** Returns the byte offset of the first entry of a chunk. */
 export const entryOffset = (memory: UnitMemory, chunk: number): number =>
   memory.chunks.chunkOffset(chunk);
 
 export const NOT_CONFIRMED = 'not confirmed';
 
-/** What a reader is told: an outcome without a value, the payload's words, or NOT_CONFIRMED. */
+/** Reads an entry. Returns the payload's words, NOT_CONFIRMED, or the outcome if there is no value. */
 export function readEntry(
   memory: Pick<UnitMemory, 'reader' | 'words'>,
   address: number,

@@ -1,11 +1,11 @@
 /**
- * Shared memory whose every access is seen: while watched, the global `Atomics` functions and the
- * typed arrays built on SharedArrayBuffers report to the code that records, so that production code runs
- * unchanged. While none records, accesses simply happen.
+ * Intercepts every access to shared memory, so that the explorer can run production code unchanged. Within
+ * watch(), the global `Atomics` functions and the typed arrays on SharedArrayBuffers report each access to
+ * a recorder. If no recorder is active, accesses execute normally.
  *
- *   new Int32Array(shared)[i]   read, write          (plain; fill, set, slice: each element)
+ *   new Int32Array(shared)[i]   read, write          (non-atomic; fill, set and slice: per element)
  *   Atomics.load(view, i) ...   load, store, add ...
- *   Atomics.wait(view, i, v)    enqueue (compare, queue up), then settle (rung, or deadline)
+ *   Atomics.wait(view, i, v)    enqueue (compare and queue), then settle (notified or timed out)
  */
 
 export type AccessKind =
@@ -25,15 +25,15 @@ export type AccessKind =
 /** One access that has not happened yet. */
 export interface Access {
   readonly kind: AccessKind;
-  /** Address of the first byte: all buffers lie one after the other. */
+  /** The address of the first byte, in an address space that concatenates all buffers. */
   readonly at: number;
   readonly bytes: number;
-  /** The 32-bit words around it, for code that undoes it. */
+  /** The 32-bit words that contain the accessed bytes, for undoing the access. */
   readonly words: Int32Array;
   readonly word: number;
-  /** What is stored, or how many are notified; for descriptions. */
+  /** The stored value, or the number of threads to notify. */
   readonly operand: unknown;
-  /** Does it. For `enqueue`: whether the word has the expected value. */
+  /** Executes the access. For `enqueue`, the result says whether the word had the expected value. */
   readonly perform: () => unknown;
 }
 
@@ -42,7 +42,7 @@ export type Recorder = (access: Access) => unknown;
 
 type View = Int32Array | BigInt64Array | Uint8Array | Float64Array;
 type Element = number | bigint;
-/** One signature for views of numbers and of BigInts: the edge where the types of both meet. */
+/** A common type for views of numbers and views of BigInts. */
 type Elements = View & Record<number, Element>;
 
 const realAtomics = {
@@ -73,7 +73,7 @@ let bytesMapped = 0;
 let constants = new Set<number>();
 let targets = new WeakMap<object, Elements>();
 
-/** Runs `body` with every access reported; nested calls are not meant. */
+/** Runs `body` with the interception installed. Calls must not be nested. */
 export function watch<T>(body: () => T): T {
   buffers = new Map();
   bytesMapped = 0;
@@ -108,8 +108,8 @@ export function recording<T>(to: Recorder, body: () => T): T {
 }
 
 /**
- * Builds views without scheduling points. Only for views that read constants: a thread that writes
- * one of these words later on is found out.
+ * Runs `body`, which may only read, without scheduling points. The words that it reads are treated as
+ * constants, and a later write to one of them is reported as an error.
  */
 export function quietly<T>(body: () => T): T {
   const quiet: Recorder = (access) => {
@@ -120,7 +120,7 @@ export function quietly<T>(body: () => T): T {
   return recording(quiet, body);
 }
 
-/** Waits for the promise that a watched Atomics.waitAsync has given. */
+/** Waits for a promise that an intercepted Atomics.waitAsync() returned. */
 export function settled(promise: Promise<unknown>): unknown {
   const waiting = pendingWaits.get(promise);
   if (waiting === undefined) throw new Error('settled() takes a promise of Atomics.waitAsync');
@@ -132,7 +132,7 @@ export function addressOf(buffer: SharedArrayBuffer, offset: number): number {
   return mapped(buffer).base + offset;
 }
 
-/** `buffer 0 byte 128`. */
+/** Formats an address, for example as `buffer 0 byte 128`. */
 export function nameOf(address: number): string {
   let index = 0;
   for (const { base, words } of buffers.values()) {
@@ -229,7 +229,7 @@ function watchedView(view: Elements): Elements {
   return proxy;
 }
 
-/** The real view below a watched one. */
+/** Returns the real view behind a proxy. */
 const below = (view: View): Elements => targets.get(view) ?? (view as Elements);
 
 type Operation = (view: View, index: number, ...operands: Element[]) => unknown;
@@ -244,7 +244,7 @@ function watched(kind: keyof typeof realAtomics & AccessKind): Operation {
 
 const pendingWaits = new WeakMap<Promise<unknown>, { view: Elements; index: number }>();
 
-/** 'queued' or 'not-equal': compares and queues up in one step. */
+/** Atomically compares the word and queues the thread. Returns 'queued' or 'not-equal'. */
 function enqueue(view: Elements, index: number, expected: Element): unknown {
   const load = realAtomics.load as unknown as Operation;
   const isEqual = (): unknown => (load(view, index) === expected ? 'queued' : 'not-equal');

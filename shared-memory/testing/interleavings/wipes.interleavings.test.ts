@@ -1,7 +1,7 @@
 /**
- * A unit's memory that is wiped for its next tenant: a projection without the unit is written,
- * every thread in flight has left, then it is wiped. Writers announce themselves, load the projection
- * hint, and change a slot only if they know of no newer projection.
+ * Explores the wipe of a unit's memory. The wiping thread writes a projection without the unit, waits for
+ * all flights, and then wipes. Writers enter a flight, load the projection hint, and change a slot only if
+ * there is no newer projection.
  */
 
 import { suite } from 'uvu';
@@ -22,7 +22,7 @@ import { quietly } from './watched-memory.ts';
 const [OLD, NEW] = [1, 2];
 const REFERENCE = 100;
 const LOOKS = 2;
-/** Wiped memory is sealed up to here; the writers of these programs ask the hint alone. */
+/** The wiped memory is sealed up to this epoch. The writers in these programs check only the hint. */
 const SEALED = 1;
 
 const wipes = suite('wipes interleavings');
@@ -46,7 +46,7 @@ const announceFirst: Write = (memory, thread) => {
   leave(threads, thread);
 };
 
-/** Broken on purpose: the hint is loaded, then the thread announces itself. */
+/** Broken on purpose: loads the hint before entering the flight. */
 const checkFirst: Write = (memory, thread) => {
   const [threads, registers] = [tableOn(memory), registersOn(memory)];
   const old = registers.highestHint() === OLD;
@@ -78,14 +78,14 @@ function wipe({ unit }: Memory): boolean {
 const proposeAndWipe: Wipe = (memory) =>
   registersOn(memory).write(NEW, '') === 'written' && wipeOnceQuiet(memory);
 
-/** The projection is that of another thread, which may be dead: looking for it raises the hint. */
+/** Another thread, which may be dead, wrote the projection. highest() finds it and raises the hint. */
 const findAndWipe: Wipe = (memory) =>
   registersOn(memory).highest() === NEW && wipeOnceQuiet(memory);
 
 /** Broken on purpose: acts on a projection that the hint may not show. */
 const seeAndWipe: Wipe = (memory) => registersOn(memory).has(NEW) && wipeOnceQuiet(memory);
 
-/** Broken on purpose: does not wait for those in flight. */
+/** Broken on purpose: does not wait for flights. */
 const wipeAtOnce: Wipe = (memory) =>
   registersOn(memory).write(NEW, '') === 'written' && wipe(memory);
 
@@ -154,7 +154,7 @@ for (const kills of someOf([0, 1], 1)) {
     explore(`wipe 2 writers kills ${kills}`, () => wiping({ writers: 2 }), { kills });
   });
 
-  wipes(`nor if the projection is that of another thread, kills=${kills}`, () => {
+  wipes(`no write lands in wiped memory if another thread proposed, kills=${kills}`, () => {
     const setup = (): Program => wiping({ writers: 1, wipe: findAndWipe, proposer: true });
     explore(`wipe after another kills ${kills}`, setup, { kills });
   });
@@ -165,7 +165,7 @@ wipes('random executions have no race by vector clocks', () => {
   sample('wipe uniform', setup, { seed: 6, executions: 500, kills: 1 });
 });
 
-// With races looked for, the plain clearing of a slot meets the late write: found as well.
+// With race detection on, the late write may instead be reported as a race with the clearing of the slot.
 const LATE = /data race|after the wipe/;
 
 for (const races of [true, false]) {
@@ -175,7 +175,7 @@ for (const races of [true, false]) {
     assertFinds(what, () => explore(`mutant ${name} races ${races}`, setup, { races }));
   };
 
-  wipes(`finds an announcement after the look at the hint, races=${races}`, () => {
+  wipes(`finds a flight that begins after the hint check, races=${races}`, () => {
     finds('wipe check first', { write: checkFirst });
   });
 

@@ -1,16 +1,16 @@
 /**
- * Where two threads meet before each round, so that both start it within a few nanoseconds.
+ * A barrier at which two threads meet before each round, so that they start it within nanoseconds.
  *
- * Each side raises its own word and waits for the other's. It spins, since a wake-up takes longer
- * than a round; a partner that has lost its core is waited for asleep, so as to give it ours.
+ * Each side advances its own word and waits for the other's. It spins, because a wake-up takes longer than
+ * a round. If the other side seems to be descheduled, it sleeps to free its core.
  */
 import { assert } from '../../assert.ts';
 import { CACHE_LINE_BYTES, WORD_BYTES } from '../../words.ts';
 
-/** A side's word and, two lines on, that of the other. */
+/** The distance between the two sides' words: two cache lines. */
 const SIDE_BYTES = 2 * CACHE_LINE_BYTES;
 export const GATE_BYTES = 2 * SIDE_BYTES;
-/** Beside the word of side 0: the number of the last meeting; 0: it is not known yet. */
+/** The index of the word that holds the number of the last meeting, or 0 while that is unknown. */
 const CLOSED = 1;
 
 const SPINS = 10_000;
@@ -30,21 +30,21 @@ export class Gate {
   }
 
   /**
-   * Makes `meeting`, where this side is not yet, the last one; only one side ever calls it. The
-   * number matters: the other side may just be leaving the meeting before.
+   * Makes `meeting` the last one. Only one side may call it, before arriving at that meeting. A flag would
+   * not suffice, because the other side may still be leaving the previous meeting.
    */
   close(meeting: number): void {
     Atomics.store(this.#words, CLOSED, meeting);
   }
 
-  /** True when `meeting` was the last one; both sides answer the same after meet(meeting). */
+  /** Returns true if `meeting` was the last one. Both sides get the same result after meet(meeting). */
   isLast(meeting: number): boolean {
     return Atomics.load(this.#words, CLOSED) === meeting;
   }
 
   /**
-   * Returns once the other side is at meeting number `meeting` (1, 2, …) as well. Blocks, for
-   * some ten seconds at most; then it throws.
+   * Blocks until the other side also reaches meeting number `meeting` (1, 2, …). Throws after about ten
+   * seconds.
    */
   meet(meeting: number): void {
     // Each side stores its own word and loads the other's: neither can miss that both are here.
@@ -56,13 +56,13 @@ export class Gate {
   }
 
   #meetAsleep(meeting: number): void {
-    // Sleeps are counted, not timed; each lasts at least SLEEP_MS, so this is late, never early.
+    // Count sleeps instead of measuring time. Each lasts at least SLEEP_MS, so the timeout is never early.
     for (let sleeps = 0; sleeps < LATEST_MS / SLEEP_MS; sleeps++) {
       const theirs = Atomics.load(this.#words, this.#theirs);
       if (theirs >= meeting) return;
-      // No thread notifies: that would cost every meeting more than it saves in the rare one.
+      // The wait ends by timeout only. Notifying would slow down every meeting to speed up a rare case.
       Atomics.wait(this.#words, this.#theirs, theirs, SLEEP_MS);
     }
-    assert(false, `the other side comes to meeting ${meeting} within ${LATEST_MS} ms`);
+    assert(false, `the other side must reach meeting ${meeting} within ${LATEST_MS} ms`);
   }
 }

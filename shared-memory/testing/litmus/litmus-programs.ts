@@ -1,6 +1,6 @@
 /**
- * The litmus programs by name. Workers load them by that name, since a function cannot cross to
- * another thread. Every round has words of its own that no earlier round touched.
+ * The litmus programs. Workers look them up by name, because functions cannot be sent to another thread.
+ * Each round uses fresh words that no earlier round has touched.
  */
 import { MailboxReceiver, MailboxSender, mailboxBytesFor, NO_RECORD } from '../../mailbox.ts';
 import { FIRST_REFERENCE, REFERENCE_SHIFT, SlotOutcome } from '../../slots-layout.ts';
@@ -9,9 +9,9 @@ import { alignUp, CACHE_LINE_BYTES, ceilPowerOfTwo, WORD_BYTES } from '../../wor
 
 /** One side of a program, in its own thread. */
 export interface LitmusSide {
-  /** Before the two sides meet. */
+  /** Runs before the two sides meet at the gate. */
   prepare?(round: number): void;
-  /** At the same moment as the other side's; returns what was seen, as a word. */
+  /** Runs at the same moment as the other side's act(). Returns the observation as a 32-bit word. */
   act(round: number): number;
 }
 
@@ -21,7 +21,7 @@ export interface LitmusProgram {
     (memory: SharedArrayBuffer) => LitmusSide,
     (memory: SharedArrayBuffer) => LitmusSide,
   ];
-  /** The name of an outcome, from what the two sides saw. */
+  /** Returns the name of the outcome, given the observations of the two sides. */
   describe(first: number, second: number): string;
 }
 
@@ -41,7 +41,7 @@ function describeSlotOutcomes(first: number, second: number): string {
   return `${OUTCOME_NAMES[first]} ${OUTCOME_NAMES[second]}`;
 }
 
-/** Tries to write the slot of the round; `reference` tells the sides apart. */
+/** Tries to write the round's slot. `reference` identifies the side. */
 function slotWriter(reference: number): (memory: SharedArrayBuffer) => LitmusSide {
   return (memory) => {
     const { slots } = new UnitMemory(memory);
@@ -54,7 +54,7 @@ function slotFiller(memory: SharedArrayBuffer): LitmusSide {
   return { act: (round) => slots.tryJunk(round) };
 }
 
-/** Stages an entry of one cache line, every word of it round + 1, and publishes it. */
+/** Stages an entry of one cache line in which every word is round + 1, and publishes it. */
 function entryWriter(memory: SharedArrayBuffer): LitmusSide {
   const { slots, chunks, words } = new UnitMemory(memory);
   return {
@@ -67,14 +67,14 @@ function entryWriter(memory: SharedArrayBuffer): LitmusSide {
   };
 }
 
-/** Entry words seen complete, or NO_REFERENCE. */
+/** entryReader() returns the number of correct words that it saw, or this value if it saw no reference. */
 const NO_REFERENCE = -1;
 
 function entryReader(memory: SharedArrayBuffer): LitmusSide {
   const { slots, words } = new UnitMemory(memory);
   return {
     act: (round) => {
-      // Looks for longer in some rounds, so as to see the reference the moment it appears.
+      // Poll for longer in some rounds, to see the reference at the moment when it appears.
       let reference = slots.load(round);
       for (let tries = round & 127; tries > 0 && reference < FIRST_REFERENCE; tries--) {
         reference = slots.load(round);
@@ -90,7 +90,7 @@ function entryReader(memory: SharedArrayBuffer): LitmusSide {
   };
 }
 
-/** A mailbox of four words and a doorbell word, on lines of its own for every round. */
+/** Each round has a mailbox of four words and a doorbell word, on their own cache lines. */
 const DOORBELL_RING_WORDS = 4;
 const DOORBELL_OFFSET = alignUp(mailboxBytesFor(DOORBELL_RING_WORDS), 2 * CACHE_LINE_BYTES);
 const DOORBELL_ROUND_BYTES = DOORBELL_OFFSET + 2 * CACHE_LINE_BYTES;
@@ -99,7 +99,7 @@ function doorbellOf(round: number): number {
   return (round * DOORBELL_ROUND_BYTES + DOORBELL_OFFSET) / WORD_BYTES;
 }
 
-/** What a doorbell's sender does: publish, then look whether the receiver sleeps. */
+/** The sender publishes a record, and then checks whether the receiver is sleeping. */
 function doorbellSender(memory: SharedArrayBuffer): LitmusSide {
   const words = new Int32Array(memory);
   let sender: MailboxSender;
@@ -115,7 +115,7 @@ function doorbellSender(memory: SharedArrayBuffer): LitmusSide {
   };
 }
 
-/** What a doorbell's receiver does: announce that it sleeps, then look at the ring once more. */
+/** The receiver marks itself as sleeping, and then checks the mailbox once more. */
 function doorbellReceiver(memory: SharedArrayBuffer): LitmusSide {
   const words = new Int32Array(memory);
   let receiver: MailboxReceiver;
@@ -130,7 +130,7 @@ function doorbellReceiver(memory: SharedArrayBuffer): LitmusSide {
   };
 }
 
-/** Store, then load the other's word, by plain accesses: what the atomics are there to prevent. */
+/** Stores its word and loads the other's without atomics, to show the reordering that atomics prevent. */
 function plainStoreThenLoad(side: 0 | 1): (memory: SharedArrayBuffer) => LitmusSide {
   return (memory) => {
     const words = new Int32Array(memory);

@@ -1,4 +1,4 @@
-/** Runs one side of a litmus program in a thread of its own, and ends. */
+/** A worker that runs one side of a litmus program and then exits. */
 import { workerData } from 'node:worker_threads';
 import { Gate } from './gate.ts';
 import type { LitmusTask } from './litmus.ts';
@@ -22,12 +22,12 @@ for (let round = 0; round < task.rounds; round++) {
   seen[round] = side.act(round);
   seen[task.rounds] = round + 1;
 }
-// Reading the sum keeps the compiler from dropping the loop that made it.
+// Use the sum, so that the compiler cannot remove the delay loop.
 if (idled < 0) throw new RangeError('idling does not run backwards');
 
 /**
- * The sides leave the gate in nearly the same order every time; a delay of up to some 40 ns that
- * differs by side and round lets each of them be first, and both at once.
+ * Delays for up to about 40 ns, depending on side and round. Without it, the sides would leave the gate in
+ * nearly the same order every time. With it, either side can be first, or both can act at once.
  */
 function idle(round: number): number {
   const steps = (Math.imul(round + 1, task.side === 0 ? 0x9e37_79b1 : 0x85eb_ca6b) >>> 26) & 63;

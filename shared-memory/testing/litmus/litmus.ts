@@ -1,6 +1,6 @@
 /**
- * Litmus tests on real threads: two workers run the two sides of a tiny program at the same moment,
- * thousands of times on fresh words, and what they saw is compared with a table of what may happen.
+ * Litmus tests on real threads. Two workers run the two sides of a tiny program simultaneously, thousands
+ * of times on fresh words. The observed outcomes are then compared with a table of allowed outcomes.
  *
  *     const tally = await runLitmus('two writers, one slot', 50_000);
  *     assert.equal(findProblems(tally, {
@@ -9,7 +9,7 @@
  *       'OK OK': 'FORBIDDEN: two winners',
  *     }), []);
  *
- * A run in which only one outcome occurred proves nothing and is a problem, too: it has not raced.
+ * A run with only one outcome is also reported as a problem, because the two sides did not actually race.
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -29,7 +29,7 @@ const RUNS_MAX = 40;
 const LATEST_MS = 20_000;
 const PAGE_WORDS = 1024;
 
-/** What a side of a litmus program is started with. */
+/** The `workerData` for one side of a litmus program. */
 export interface LitmusTask {
   readonly program: LitmusProgramName;
   readonly side: 0 | 1;
@@ -38,7 +38,7 @@ export interface LitmusTask {
   readonly memory: SharedArrayBuffer;
   /** No further round begins after this many milliseconds, since other processes may want the cores. */
   readonly budgetMs: number;
-  /** What this side saw, a word per round, and how many rounds it did; read after its end. */
+  /** This side's observation for each round, followed by the number of rounds. Read after it has exited. */
   readonly seen: SharedArrayBuffer;
 }
 
@@ -51,9 +51,9 @@ export type LitmusTable = Readonly<
 >;
 
 /**
- * Runs a program of litmus-programs.ts in two workers for up to `rounds` rounds, or a while; again
- * and again, a few times, until `enough` says that its outcomes tell something: on a machine that
- * others use as well, the two sides may not run at the same time for a while.
+ * Runs a program from litmus-programs.ts in two workers, for up to `rounds` rounds or a time budget. It
+ * repeats the run until `enough` accepts the outcomes, at most RUNS_MAX times, because on a busy machine
+ * the two sides may not run simultaneously for a while.
  */
 export async function runLitmus(
   program: LitmusProgramName,
@@ -105,7 +105,7 @@ async function runSide(task: LitmusTask): Promise<Int32Array> {
   return new Int32Array(task.seen);
 }
 
-/** Everything in a tally that the table does not allow; empty when the test has passed. */
+/** Lists the outcomes that the table does not allow. The list is empty if the test has passed. */
 export function findProblems(tally: LitmusTally, table: LitmusTable): string[] {
   const problems: string[] = [];
   for (const [outcome, count] of tally) {
