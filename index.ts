@@ -41,6 +41,7 @@ export type {
 } from './runtime/objects/history/change-feed.ts';
 export type { SessionId } from './runtime/objects/sessions/own-session.ts';
 export type { AttachOptions } from './runtime/open.ts';
+export type { MigrateOptions, UntilOptions } from './runtime/options/call-options.ts';
 export type { OpenOptions } from './runtime/options/open-options.ts';
 export type { ProjectionChange } from './runtime/recovery/asked-change.ts';
 export type { ServedBy } from './runtime/served-by.ts';
@@ -56,7 +57,6 @@ export type {
   TangoStats,
   UnitStats,
 } from './runtime/stats/tango-stats.ts';
-export type { MigrateOptions, UntilOptions } from './runtime/tango.ts';
 export type { TangoHandle } from './runtime/tango-handle.ts';
 export type {
   LedgerChange,
@@ -127,4 +127,5 @@ export type { TaskModule } from './tango-objects/pool/task-types.ts';
 export { TangoQueue } from './tango-objects/queue/tango-queue.ts';
 export { TangoRegister } from './tango-objects/register/tango-register.ts';
 export { TangoSet } from './tango-objects/set/tango-set.ts';
-export { attach, type ExportOptions, open, Tango, TangoSnapshot } from './tango-objects/tango.ts';
+export { attach, type ExportOptions, open, Tango } from './tango-objects/tango.ts';
+export { TangoSnapshot } from './tango-objects/tango-snapshot.ts';

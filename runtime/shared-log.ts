@@ -24,7 +24,7 @@ import type { Procedure } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwritten } from './log/read.ts';
 import { Settled } from './log/settled.ts';
 import { StreamReader } from './log/stream-reader.ts';
-import { inTurns, takeTurns } from './log/turns.ts';
+import { inTurns, runInTurns } from './log/turns.ts';
 import { changeAsAsked, checkChange, type ProjectionChange } from './recovery/asked-change.ts';
 
 export interface AppendOptions {
@@ -65,10 +65,6 @@ export interface StreamCursor {
 }
 
 export class SharedLog {
-  static {
-    takeTurns(SharedLog, 'read', 'tail', 'fill', 'trim', 'trimPrefix', 'reconfigure');
-  }
-
   readonly #link: MailboxLink;
   readonly #gate: OpenGate;
   #underWay = new UnderWay();
@@ -140,14 +136,8 @@ export class SharedLog {
    * for the writer up to `holeFillMs`, then decides. Rejects with ERR_INVALID_ARGUMENT, ERR_UNWRITTEN,
    * ERR_CLOSED; while a hole is decided also ERR_TIMEOUT, ERR_ACTOR_EXITED, ERR_LOG_FULL.
    */
-  async read(position: Position): Promise<LogEntry> {
-    this.#gate.check();
-    checkPosition(position);
-    const { client } = this.#link;
-    const entry = readComplete(client, position);
-    if (entry === undefined) return shown(await this.#run(readPosition(client, position)));
-    client.counters.reads++;
-    return shown(entry);
+  read(position: Position): Promise<LogEntry> {
+    return inTurns(this.#read(position));
   }
 
   /** As read; blocks only for an entry that its writer has not finished. */
@@ -161,8 +151,8 @@ export class SharedLog {
    * The next free position, which is above every append that has returned; there may be holes below it.
    * `slow`: one past the highest position written.
    */
-  async tail(options: TailOptions = {}): Promise<Position> {
-    return this.tailSync(options);
+  tail(options: TailOptions = {}): Promise<Position> {
+    return runInTurns(async () => this.tailSync(options));
   }
 
   /** As tail. Never blocks: both tails are read from shared memory. */
@@ -182,8 +172,10 @@ export class SharedLog {
    * left, or makes it junk. Resolves to what is there from now on. Rejects with
    * ERR_INVALID_ARGUMENT, ERR_UNWRITTEN, ERR_TIMEOUT, ERR_ACTOR_EXITED, ERR_LOG_FULL, ERR_CLOSED.
    */
-  async fill(position: Position): Promise<LogEntry> {
-    return shown(await this.#run(this.#belowTail(position, decidePosition)));
+  fill(position: Position): Promise<LogEntry> {
+    return runInTurns(async () =>
+      shown(await this.#run(this.#belowTail(position, decidePosition))),
+    );
   }
 
   /** As fill; blocks. */
@@ -196,8 +188,8 @@ export class SharedLog {
    * decided first. It may be repeated. ERR_UNSUPPORTED: the entry is one of objects, which
    * `tango.forget` trims. Other errors as fill.
    */
-  async trim(position: Position): Promise<void> {
-    return this.#run(this.#belowTail(position, trimEntry));
+  trim(position: Position): Promise<void> {
+    return runInTurns(async () => this.#run(this.#belowTail(position, trimEntry)));
   }
 
   /** As trim; blocks. */
@@ -212,8 +204,8 @@ export class SharedLog {
    * ERR_ACTOR_EXITED, ERR_CLOSED; of a log that is kept on disk with ERR_UNSUPPORTED if there are entries of
    * objects, which `tango.forget` trims.
    */
-  async trimPrefix(position: Position): Promise<void> {
-    return this.#run(this.#prefix(position));
+  trimPrefix(position: Position): Promise<void> {
+    return runInTurns(async () => this.#run(this.#prefix(position)));
   }
 
   /** As trimPrefix; blocks. */
@@ -277,14 +269,26 @@ export class SharedLog {
    * replica of a position), ERR_LOG_FULL (no memory for further units, `spareUnits`), ERR_TIMEOUT,
    * ERR_CLOSED. Does not block.
    */
-  async reconfigure(change: ProjectionChange): Promise<Projection> {
-    this.#gate.check();
-    checkChange(this.#link.client, change);
-    return structuredClone(await this.#run(changeAsAsked(this.#link.client, change)));
+  reconfigure(change: ProjectionChange): Promise<Projection> {
+    return runInTurns(async () => {
+      this.#gate.check();
+      checkChange(this.#link.client, change);
+      return structuredClone(await this.#run(changeAsAsked(this.#link.client, change)));
+    });
   }
 
   /** Reused by every appendSync, since a thread has only one under way. */
   readonly #outcome = new Settled<Position>();
+
+  async #read(position: Position): Promise<LogEntry> {
+    this.#gate.check();
+    checkPosition(position);
+    const { client } = this.#link;
+    const entry = readComplete(client, position);
+    if (entry === undefined) return shown(await this.#run(readPosition(client, position)));
+    client.counters.reads++;
+    return shown(entry);
+  }
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
     this.#gate.check();

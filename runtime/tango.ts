@@ -14,7 +14,7 @@ import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
-import { takeTurns } from './log/turns.ts';
+import { inTurns, runInTurns } from './log/turns.ts';
 import { prepareNextOpen } from './next-open.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
@@ -22,13 +22,12 @@ import type {
   AsyncBodyRefused,
   TransactOptions,
 } from './objects/changes/transact-options.ts';
-import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
-import { readChanges } from './objects/history/change-feed.ts';
-import type { ObjectsAt } from './objects/history/history.ts';
-import { Snapshot } from './objects/history/history.ts';
+import { type Change, type ChangesOptions, readChanges } from './objects/history/change-feed.ts';
+import { type ObjectsAt, Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
 import { Follower } from './objects/playback/follower.ts';
 import { Views } from './objects/views.ts';
+import type { MigrateOptions, UntilOptions } from './options/call-options.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
 import { notOwner, type ServedBy, serving } from './served-by.ts';
 import { SharedLog } from './shared-log.ts';
@@ -47,21 +46,7 @@ import type { TangoHandle, TangoParts } from './tango-handle.ts';
 /** close() waits this long for operations under way. */
 const DRAIN_MS_MAX = 5000;
 
-export interface MigrateOptions {
-  /** As for `open`. */
-  readonly etcd: EtcdOptions;
-}
-
-export interface UntilOptions {
-  readonly signal?: AbortSignal | undefined;
-}
-
 export class Tango implements AsyncDisposable {
-  static {
-    takeTurns(Tango, 'object', 'until', 'at', 'checkpoint', 'forget', 'flush', 'backup', 'migrate');
-    takeTurns(Tango, 'dashboard', 'actorStats', 'kill', 'stall', 'close');
-  }
-
   /** Structured-cloneable: `new Worker(file, { workerData: { tango: tango.handle } })`. */
   declare readonly handle: TangoHandle;
   readonly log: SharedLog;
@@ -121,7 +106,7 @@ export class Tango implements AsyncDisposable {
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     this.#follower.begin();
-    return this.#views.object(type, name, options);
+    return inTurns(this.#views.object(type, name, options));
   }
 
   /**
@@ -176,7 +161,7 @@ export class Tango implements AsyncDisposable {
   until<T>(read: () => T | undefined, options: UntilOptions = {}): Promise<T> {
     checkFunction('read', read);
     checkKeys('until', options, ['signal']);
-    return this.#views.until(read, asSignal(options.signal));
+    return inTurns(this.#views.until(read, asSignal(options.signal)));
   }
 
   /**
@@ -185,7 +170,7 @@ export class Tango implements AsyncDisposable {
    * far), ERR_UNWRITTEN, ERR_INVALID_ARGUMENT, ERR_CLOSED. Does not block.
    */
   at(position: number): Promise<ObjectsAt> {
-    return Snapshot.at(this.#views, position);
+    return inTurns(Snapshot.at(this.#views, position));
   }
 
   /**
@@ -208,7 +193,7 @@ export class Tango implements AsyncDisposable {
    * object of your own is encoded in one go. Rejects with ERR_LOG_FULL, ERR_TIMEOUT, ERR_CLOSED.
    */
   checkpoint(): Promise<number> {
-    return this.#views.checkpoint();
+    return inTurns(this.#views.checkpoint());
   }
 
   /**
@@ -218,7 +203,7 @@ export class Tango implements AsyncDisposable {
    * (beyond the tail), ERR_TIMEOUT, ERR_CLOSED.
    */
   forget(position: number): Promise<void> {
-    return this.#views.forget(position);
+    return inTurns(this.#views.forget(position));
   }
 
   /** @internal Settles once all that was called before has taken effect or failed, awaited or not. */
@@ -236,10 +221,11 @@ export class Tango implements AsyncDisposable {
    */
   flush(): Promise<void> {
     const { client } = this.#parts.link;
-    return this.#inSteps(async () => {
+    const flushed = this.#inSteps(async () => {
       await this.settled();
       await this.#step(untilKept(client, client.tail(), false));
     });
+    return inTurns(flushed);
   }
 
   /**
@@ -249,7 +235,11 @@ export class Tango implements AsyncDisposable {
    * cannot be used, or has a store), ERR_TRIMMED (`log.trim` or `log.trimPrefix` kept removing entries before
    * they were copied), ERR_LOCKED, ERR_DISK_FULL, ERR_DISK_FAILED, ERR_CLOSED.
    */
-  async backup(directory: string): Promise<number> {
+  backup(directory: string): Promise<number> {
+    return inTurns(this.#backup(directory));
+  }
+
+  async #backup(directory: string): Promise<number> {
     const to = checkDirectory(directory);
     return this.#inSteps(async () => {
       await this.settled();
@@ -267,7 +257,11 @@ export class Tango implements AsyncDisposable {
    * without a sequencer), ERR_TRIMMED (`log.trim` or `log.trimPrefix` ran meanwhile), ERR_CLUSTER,
    * ERR_TIMEOUT, ERR_DISK_FULL, ERR_CLOSED.
    */
-  async migrate(to: MigrateOptions): Promise<this> {
+  migrate(to: MigrateOptions): Promise<this> {
+    return inTurns(this.#migrate(to));
+  }
+
+  async #migrate(to: MigrateOptions): Promise<this> {
     checkKeys('migrate', to, ['etcd']);
     const next = await this.moveTo(to.etcd);
     try {
@@ -353,20 +347,22 @@ export class Tango implements AsyncDisposable {
    * alive, and ends with close(). Rejects with ERR_INVALID_ARGUMENT (also for a port that is not free),
    * ERR_CLOSED.
    */
-  async dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
-    this.#gate.check();
-    const { openDashboard } = await apart(() => import('./dashboard/dashboard.ts'));
-    const closed = (): TangoError => this.#gate.closed();
-    const objects = await apart(() => this.objectPages?.());
-    return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed, objects));
+  dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
+    return runInTurns(async () => {
+      this.#gate.check();
+      const { openDashboard } = await apart(() => import('./dashboard/dashboard.ts'));
+      const closed = (): TangoError => this.#gate.closed();
+      const objects = await apart(() => this.objectPages?.());
+      return apart(() => openDashboard(this.#parts, options, this.#left.signal, closed, objects));
+    });
   }
 
   /** @internal */
   protected objectPages?(): Promise<ObjectPages>;
 
   /** Figures of the actor threads; empty in every thread but the owner. */
-  async actorStats(): Promise<readonly ActorThreadStats[]> {
-    return (await this.#parts.system?.stats()) ?? [];
+  actorStats(): Promise<readonly ActorThreadStats[]> {
+    return runInTurns(async () => (await this.#parts.system?.stats()) ?? []);
   }
 
   /**
@@ -374,21 +370,25 @@ export class Tango implements AsyncDisposable {
    * wherever it stands; only the owner can. Settles after its last instruction. The log repairs itself.
    * ERR_INVALID_ARGUMENT if no thread serves it, ERR_UNSUPPORTED in threads other than the owner.
    */
-  async kill(what: ServedBy): Promise<void> {
-    this.#gate.check();
-    const { system, thread } = serving(this.#parts, what);
-    await system.kill(thread);
+  kill(what: ServedBy): Promise<void> {
+    return runInTurns(async () => {
+      this.#gate.check();
+      const { system, thread } = serving(this.#parts, what);
+      await system.kill(thread);
+    });
   }
 
   /**
    * For experiments: the thread that serves it does nothing else for `ms` milliseconds, or until the
    * monitor has it ended. Settles then. Errors as kill.
    */
-  async stall(what: ServedBy, ms: number): Promise<void> {
-    checkInteger('ms', ms, 1, 60_000);
-    this.#gate.check();
-    const { system, thread } = serving(this.#parts, what);
-    await system.stall(thread, ms);
+  stall(what: ServedBy, ms: number): Promise<void> {
+    return runInTurns(async () => {
+      checkInteger('ms', ms, 1, 60_000);
+      this.#gate.check();
+      const { system, thread } = serving(this.#parts, what);
+      await system.stall(thread, ms);
+    });
   }
 
   /**
@@ -403,7 +403,7 @@ export class Tango implements AsyncDisposable {
       // AFTER the changes of this turn are on their way.
       this.#gate.close();
     }
-    return this.#closed;
+    return inTurns(this.#closed);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

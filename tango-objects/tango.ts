@@ -4,17 +4,18 @@ import { checkKeys, invalid } from '../common/arguments.ts';
 import { refuseDeno } from '../common/other-runtimes.ts';
 import { keepName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
-import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
-import { inTurns, takeTurns } from '../runtime/log/turns.ts';
-import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
+import type { ObjectOptions } from '../runtime/log/durability.ts';
+import { inTurns, runInTurns } from '../runtime/log/turns.ts';
+import { checkName } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
-import type { ObjectsAt } from '../runtime/objects/history/history.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
+import type { MigrateOptions } from '../runtime/options/call-options.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
-import { type MigrateOptions, Tango as TangoOfLog } from '../runtime/tango.ts';
+import { Tango as TangoOfLog } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
 import { apart } from '../shared-memory/real-time.ts';
+import { BUILT_IN_CLASSES } from './built-in-types.ts';
 import { TangoCounter } from './counter/tango-counter.ts';
 import {
   prepareMigration,
@@ -26,15 +27,15 @@ import {
 import { TangoJobs } from './jobs/tango-jobs.ts';
 import { TangoLedgers } from './ledgers/tango-ledgers.ts';
 import { TangoList } from './list/tango-list.ts';
-import { LockTable } from './lock/lock-table.ts';
-import { type LockOptions, lockWith, TangoLock } from './lock/tango-lock.ts';
+import type { LockOptions, TangoLock } from './lock/tango-lock.ts';
 import type { LogMapOptions, MapOptions } from './map/map-options.ts';
-import { TangoLogMap } from './map/tango-log-map.ts';
-import { TangoMap } from './map/tango-map.ts';
+import type { TangoLogMap } from './map/tango-log-map.ts';
+import type { TangoMap } from './map/tango-map.ts';
 import { TangoSortedMap } from './map/tango-sorted-map.ts';
 import { type MetricsOptions, metricsText } from './monitoring/metrics.ts';
 import { type ObjectInfo, objectInfos } from './monitoring/object-info.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
+import { openLock, openMap, openObject } from './open-object.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
 import { TangoPool } from './pool/tango-pool.ts';
@@ -42,6 +43,7 @@ import type { TaskModule } from './pool/task-types.ts';
 import { TangoQueue } from './queue/tango-queue.ts';
 import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
+import { TangoSnapshot } from './tango-snapshot.ts';
 
 /** How long close() waits for the tasks of pools. */
 const DRAIN_MS_MAX = 5000;
@@ -55,7 +57,6 @@ export interface ExportOptions {
 export class Tango extends TangoOfLog {
   static {
     keepName(Tango, 'Tango');
-    takeTurns(Tango, 'objects');
   }
 
   readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close' | 'stopJobs'>>();
@@ -65,20 +66,7 @@ export class Tango extends TangoOfLog {
 
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts) {
-    super(parts, [
-      TangoRegister,
-      TangoCounter,
-      TangoMap,
-      TangoSet,
-      TangoSortedMap,
-      LockTable,
-      TangoList,
-      TangoQueue,
-      TangoNamespace,
-      TangoLogMap,
-      TangoLedgers,
-      TangoJobs,
-    ]);
+    super(parts, BUILT_IN_CLASSES);
   }
 
   /**
@@ -163,12 +151,12 @@ export class Tango extends TangoOfLog {
 
   /** One value. */
   register<T>(name: string, options?: ObjectOptions): Promise<TangoRegister<T>> {
-    return opened<TangoRegister<T>>(this, TangoRegister, name, options);
+    return openObject<TangoRegister<T>>(this, TangoRegister, name, options);
   }
 
   /** A number that threads add to. */
   counter(name: string, options?: ObjectOptions): Promise<TangoCounter> {
-    return opened(this, TangoCounter, name, options);
+    return openObject(this, TangoCounter, name, options);
   }
 
   /** Keys and values, like a Map; with `values: 'log'` the values are only in the log. */
@@ -181,25 +169,22 @@ export class Tango extends TangoOfLog {
     options?: MapOptions<K, V, I>,
   ): Promise<TangoMap<K, V, I>>;
   map<K, V>(name: string, options?: MapOptions<K, V>) {
-    if (options?.values === 'log')
-      return this.object<TangoLogMap<K, V>>(TangoLogMap, name, options);
-    return this.object<TangoMap<K, V>>(TangoMap, name, options);
+    return openMap(this, name, options);
   }
 
   /** Ledgers with one writer each, like those of BookKeeper. */
   ledgers(name: string, options?: ObjectOptions): Promise<TangoLedgers> {
-    return opened(this, TangoLedgers, name, options);
+    return openObject(this, TangoLedgers, name, options);
   }
 
   /** Values, like a Set. */
   set<T>(name: string, options?: ObjectOptions): Promise<TangoSet<T>> {
-    return opened<TangoSet<T>>(this, TangoSet, name, options);
+    return openObject<TangoSet<T>>(this, TangoSet, name, options);
   }
 
   /** A lock for threads, freed when the holding thread dies; `permits`: for how many at once. */
   lock(name: string, options?: LockOptions): Promise<TangoLock> {
-    if (options === undefined) return this.object(TangoLock, name);
-    return lockWith(options, () => this.object(TangoLock, name));
+    return openLock(this, name, options);
   }
 
   /** Keys and values, in the order of keys. */
@@ -212,29 +197,31 @@ export class Tango extends TangoOfLog {
 
   /** Elements by index, like an array. */
   list<T>(name: string, options?: ObjectOptions): Promise<TangoList<T>> {
-    return opened<TangoList<T>>(this, TangoList, name, options);
+    return openObject<TangoList<T>>(this, TangoList, name, options);
   }
 
   /** First in, first out; each element goes to one thread. */
   queue<T>(name: string, options?: ObjectOptions): Promise<TangoQueue<T>> {
-    return opened<TangoQueue<T>>(this, TangoQueue, name, options);
+    return openObject<TangoQueue<T>>(this, TangoQueue, name, options);
   }
 
   /** Work that threads do later, and again if it fails. */
   jobs<T>(name: string, options?: ObjectOptions): Promise<TangoJobs<T>> {
-    return opened<TangoJobs<T>>(this, TangoJobs, name, options);
+    return openObject<TangoJobs<T>>(this, TangoJobs, name, options);
   }
 
   /** A tree of nodes with ZooKeeper's interface. */
   namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
-    return opened<TangoNamespace<T>>(this, TangoNamespace, name, options);
+    return openObject<TangoNamespace<T>>(this, TangoNamespace, name, options);
   }
 
   /** All objects but locks, in the order of their creation. Opens none. Rejects with ERR_CLOSED. */
-  async objects(): Promise<ObjectInfo[]> {
-    this.world.gate.check();
-    await this.settled();
-    return objectInfos(this.world, this.stateSizes);
+  objects(): Promise<ObjectInfo[]> {
+    return runInTurns(async () => {
+      this.world.gate.check();
+      await this.settled();
+      return objectInfos(this.world, this.stateSizes);
+    });
   }
 
   /**
@@ -283,70 +270,6 @@ export class Tango extends TangoOfLog {
 }
 
 /**
- * The objects as they were at one position; see Tango.at. The calls that open them are those of Tango. For
- * their errors see object().
- */
-export class TangoSnapshot {
-  static {
-    const { register, counter, map, ledgers, lock } = Tango.prototype;
-    const { set, sortedMap, list, queue, jobs, namespace } = Tango.prototype;
-    const calls = { register, counter, map, ledgers, lock, set, sortedMap, list, queue };
-    for (const [name, value] of Object.entries({ ...calls, jobs, namespace })) {
-      const how = { value, writable: true, configurable: true };
-      Object.defineProperty(TangoSnapshot.prototype, name, how);
-    }
-    keepName(TangoSnapshot, 'TangoSnapshot');
-  }
-
-  declare readonly register: Tango['register'];
-  declare readonly counter: Tango['counter'];
-  declare readonly map: Tango['map'];
-  declare readonly ledgers: Tango['ledgers'];
-  /** It has the holder at that position. */
-  declare readonly lock: Tango['lock'];
-  declare readonly set: Tango['set'];
-  declare readonly sortedMap: Tango['sortedMap'];
-  declare readonly list: Tango['list'];
-  declare readonly queue: Tango['queue'];
-  declare readonly jobs: Tango['jobs'];
-  /** It has no sessions and watches. */
-  declare readonly namespace: Tango['namespace'];
-  readonly #snapshot: ObjectsAt;
-
-  /** @internal Use `tango.at`. */
-  constructor(snapshot: ObjectsAt) {
-    this.#snapshot = snapshot;
-  }
-
-  /** The objects contain every change in an entry below it, and none from it on. */
-  get position(): number {
-    return this.#snapshot.position;
-  }
-
-  /**
-   * The object of that name as it was; if it did not exist yet, one without any changes. Changing it fails
-   * with ERR_UNSUPPORTED. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_CLOSED.
-   */
-  object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    return this.#snapshot.object(type, name, options);
-  }
-
-  /**
-   * If `historyBytes` is set, the log keeps what a snapshot needs until this call, or until the snapshot and
-   * its objects are garbage-collected. Afterwards, opening an object or reading a value that is stored in the
-   * log may fail with ERR_TRIMMED. May be called more than once.
-   */
-  close(): void {
-    this.#snapshot.close();
-  }
-
-  /** Calls close(), for `using`. */
-  [Symbol.dispose](): void {
-    this.close();
-  }
-}
-
-/**
  * Opens a log in the memory of this process. The calling thread owns the log and is attached to it. Starts
  * the actor threads; over the mailbox link, resolves once they serve. Rejects with ERR_INVALID_ARGUMENT
  * (naming the option, its value and the valid range), ERR_OUT_OF_MEMORY (naming the option to lower),
@@ -364,20 +287,4 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
   return apart(() => attachAs(Tango, handle, options));
-}
-
-/** Opens an object that has no options of its own. */
-function opened<O>(
-  from: Pick<Tango, 'object'>,
-  type: ObjectType<O>,
-  name: string,
-  options: ObjectOptions = {},
-): Promise<O> {
-  try {
-    checkObjectOptions('this object', options);
-  } catch (error) {
-    return Promise.reject(error);
-  }
-  const { durability } = options;
-  return from.object(type, name, durability && { durability });
 }

@@ -54,24 +54,19 @@ export function inTurns<T>(result: Promise<T>): Promise<T> {
   return isTurnOver() ? inNextTurn(result) : result;
 }
 
+/**
+ * Calls the async function `call` immediately and passes its promise to inTurns(). Public methods put their
+ * argument checks inside `call`, so that a loop of rejected calls also yields to the event loop.
+ */
+export function runInTurns<T>(call: () => Promise<T>): Promise<T> {
+  return inTurns(call());
+}
+
 export async function inNextTurn<T>(result: Promise<T>): Promise<T> {
   const turn = nextTurn();
   try {
     return await result;
   } finally {
     await turn;
-  }
-}
-
-/** Makes the promises of these methods settle in turns, those of refused calls included. */
-export function takeTurns(type: { readonly prototype: object }, ...methods: string[]): void {
-  const prototype = type.prototype as Record<string, (...args: unknown[]) => Promise<unknown>>;
-  for (const name of methods) {
-    const method = prototype[name];
-    Object.defineProperty(prototype, name, {
-      value(...args: unknown[]) {
-        return inTurns(method.apply(this, args));
-      },
-    });
   }
 }

@@ -6,7 +6,6 @@ import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
-import { elementsOf } from '../monitoring/object-info.ts';
 
 /** What a line says beside `object` and `class`, as values. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -43,37 +42,18 @@ export interface ClassLines {
 /** A line that cannot be imported: the message says why. */
 export class LineError extends Error {}
 
+/** The line format of one built-in type: `lines` exports an object, and `fill` imports it. */
 export interface ViewLines<O> {
-  readonly type: ObjectType<O>;
+  /** The options with which an import opens the object. */
   readonly options?: unknown;
+  /** The fields that hold milliseconds since 1970. An import checks them for a wrong unit. */
+  readonly timeFields: readonly string[];
   /** Default: as `tango.objects()` counts. */
   count?(object: O): number;
   lines(object: O): LineSource;
   fill(object: O, tango: Tango): NewObject;
   /** The class whose views are filled, if it is another one. */
   readonly filled?: ObjectType<O>;
-}
-
-/** The lines of a class that is known here. */
-export function linesOf<O>(how: ViewLines<O>): ClassLines {
-  return {
-    type: how.type,
-    async read(at, { name }) {
-      const { object, player } = await at.replayed(how.type, name);
-      const failure = player.failure();
-      if (failure !== undefined) throw failure;
-      return how.lines(object);
-    },
-    async look(at, { name }) {
-      const { object, player } = await at.replayed(how.type, name);
-      let bytes = 0;
-      for (const piece of player.freeze().pieces) bytes += piece.length;
-      return { count: (how.count ?? elementsOf)(object), bytes };
-    },
-    async begin(tango, name) {
-      return how.fill(await tango.object(how.filled ?? how.type, name, how.options), tango);
-    },
-  };
 }
 
 /** Throws LineError if a field is missing, or has no meaning. */

@@ -1,22 +1,16 @@
 /** Every class that comes with tangolog and keeps something, by the name that the log has for it. */
 import { nearestWord, show } from '../../common/arguments.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import { TangoJobs } from '../jobs/tango-jobs.ts';
-import { TangoLedgers } from '../ledgers/tango-ledgers.ts';
-import { TangoNamespace } from '../namespace/tango-namespace.ts';
-import { type ClassLines, type Fields, LineError } from './class-lines.ts';
-import { elementClasses } from './element-lines.ts';
-import { jobLines } from './job-lines.ts';
-import { ledgerLines } from './ledger-lines.ts';
-import { namespaceLines } from './namespace-lines.ts';
+import type { TypeDescriptor } from '../base/type-descriptor.ts';
+import { BUILT_IN_TYPES } from '../built-in-types.ts';
+import { type ClassLines, type Fields, LineError, type ViewLines } from './class-lines.ts';
 import { unknownClass } from './unknown-class.ts';
 
-const CLASSES: Readonly<Record<string, ClassLines>> = {
-  ...elementClasses,
-  [TangoJobs.typeName]: jobLines,
-  [TangoLedgers.typeName]: ledgerLines,
-  [TangoNamespace.typeName]: namespaceLines,
-};
+const CLASSES: Record<string, ClassLines> = {};
+for (const descriptor of BUILT_IN_TYPES) {
+  const { type, lines } = descriptor;
+  if (lines !== undefined) CLASSES[type.typeName] = builtInClass(descriptor, lines);
+}
 
 export function isKnownClass(name: string): boolean {
   return Object.hasOwn(CLASSES, name);
@@ -34,4 +28,29 @@ export function classOfLine(name: string, fields: Fields): ClassLines {
   const near = nearestWord(name, Object.keys(CLASSES));
   const hint = near === undefined ? '' : `: did you mean ${near}?`;
   throw new LineError(`there is no class ${show(name)}${hint}`);
+}
+
+/** Connects the line format of a built-in type to snapshots, for export, and to an open log, for import. */
+function builtInClass<O>(
+  { type, countElements }: TypeDescriptor<O>,
+  format: ViewLines<O>,
+): ClassLines {
+  return {
+    type,
+    async read(at, { name }) {
+      const { object, player } = await at.replayed(type, name);
+      const failure = player.failure();
+      if (failure !== undefined) throw failure;
+      return format.lines(object);
+    },
+    async look(at, { name }) {
+      const { object, player } = await at.replayed(type, name);
+      let bytes = 0;
+      for (const piece of player.freeze().pieces) bytes += piece.length;
+      return { count: (format.count ?? countElements)?.(object), bytes };
+    },
+    async begin(tango, name) {
+      return format.fill(await tango.object(format.filled ?? type, name, format.options), tango);
+    },
+  };
 }

@@ -1,8 +1,9 @@
 /** Detects times that another program wrote in the wrong unit, such as a deadline in seconds since 1970. */
+import { BUILT_IN_TYPES } from '../built-in-types.ts';
 import type { Fields } from './class-lines.ts';
 
 /** The fields, of any class, that are milliseconds since 1970. */
-const TIME_FIELDS = ['expiresAt', 'dueAt', 'plannedAt', 'ctime', 'mtime'];
+const TIME_FIELDS = BUILT_IN_TYPES.flatMap(({ lines }) => lines?.timeFields ?? []);
 
 /** From 2001 on, in each unit. As milliseconds, these ranges lie before 1980 or after the year 33,000. */
 const OTHER_UNITS = [

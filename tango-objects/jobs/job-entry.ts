@@ -4,7 +4,7 @@ import type { Kept } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { allOf } from '../map/versioned-entries.ts';
-import type { JobTerms } from './job-operation.ts';
+import { isSameTerms, type JobTerms, termsKey } from './job-terms.ts';
 
 /** What `add` provides. As `JobEntry.next`: a successor, which waits until the job before it has ended. */
 export interface Next<T> {
@@ -140,24 +140,11 @@ export class JobEntries<T> {
 
   #indexOf(terms: JobTerms): number | undefined {
     const all = this.#terms;
-    if (all.length > 0 && isSame(all[this.#lastIndex], terms)) return this.#lastIndex;
-    const { priority, retries, backoffMs, everyMs, delayMs, isImmediate } = terms;
-    const name = `${priority} ${retries} ${backoffMs} ${everyMs} ${delayMs} ${isImmediate}`;
+    if (all.length > 0 && isSameTerms(all[this.#lastIndex], terms)) return this.#lastIndex;
+    const name = termsKey(terms);
     if (!this.#indexes.has(name) && all.length < TERMS_MAX)
       this.#indexes.set(name, all.push(terms) - 1);
     this.#lastIndex = this.#indexes.get(name) ?? 0;
-    return isSame(all[this.#lastIndex], terms) ? this.#lastIndex : undefined;
+    return isSameTerms(all[this.#lastIndex], terms) ? this.#lastIndex : undefined;
   }
-}
-
-/** 0 and -0 differ: every thread has to write the same checkpoint. */
-function isSame(one: JobTerms, other: JobTerms): boolean {
-  return (
-    Object.is(one.priority, other.priority) &&
-    Object.is(one.retries, other.retries) &&
-    Object.is(one.backoffMs, other.backoffMs) &&
-    Object.is(one.delayMs, other.delayMs) &&
-    one.isImmediate === other.isImmediate &&
-    one.everyMs === other.everyMs
-  );
 }

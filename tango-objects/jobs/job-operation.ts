@@ -5,6 +5,8 @@
 import { type UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
+import { type JobFields, SUBMIT_FIELDS } from './job-options.ts';
+import { appendFields } from './job-terms.ts';
 
 // Format 1. Only TAKE, DELETE and PAUSE are still written.
 export const ADD = 0;
@@ -31,6 +33,9 @@ export const UNFLAG_THREADS = 18;
 /** How many jobs of a dead thread are recovered in one change. */
 export const RECOVERED_AT_ONCE = 256;
 
+/** The index of the first job field in a SUBMIT operation. */
+export const SUBMIT_FIELDS_START = 4;
+
 /** The maximum length of each operation, including its code. A longer operation is unknown. */
 export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> = {
   [ADD]: 8,
@@ -41,7 +46,7 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [DELETE]: 2,
   [END_WORKER]: 4,
   [PAUSE]: 3,
-  [SUBMIT]: 9,
+  [SUBMIT]: SUBMIT_FIELDS_START + SUBMIT_FIELDS.length,
   [TAKE_ISOLATED]: 4,
   [COMPLETE]: 6,
   [REJECT]: 7,
@@ -72,39 +77,26 @@ export const ThreadFlag = {
 export type ThreadFlag = (typeof ThreadFlag)[keyof typeof ThreadFlag];
 const ALL_FLAGS = 31;
 
-/** The options that stay with a job. */
-export interface JobTerms {
-  readonly priority: number;
-  readonly retries: number;
-  readonly backoffMs: number;
-  /** undefined: the job does not repeat. */
-  readonly everyMs: number | undefined;
-  /** The delay before the first run of a repeating job. Undefined for other jobs, and in format 1. */
-  readonly delayMs: number | undefined;
-  /** The job does not repeat and was added without a delay, so it is due whatever the clock shows. */
-  readonly isImmediate: boolean;
-}
-
 /** Identifies one attempt. A released attempt keeps its number, so the worker is part of the identity. */
 export type Run = readonly [key: string, number: number, attempt: number, worker: SessionId];
 
 /** Format 1 identifies an attempt without its worker. */
 export type Format1Run = readonly [key: string, number: number, attempt: number];
 
-type Options = readonly [
+type Format1Options = readonly [
   priority: number,
   retries: number,
   backoffMs: number,
   everyMs?: number | undefined,
 ];
 
+/** Adds a job. `fields` has the values of SUBMIT_FIELDS; undefined values at the end may be left out. */
 export type Submit<T> = readonly [
   typeof SUBMIT,
   key: string,
   data: T,
   now: number,
-  delayMs: number | undefined,
-  ...Options,
+  ...fields: unknown[],
 ];
 
 export type LateError<T> = readonly [
@@ -118,7 +110,7 @@ export type LateError<T> = readonly [
 
 /** A thread is named by its incarnation. */
 export type Operation<T> =
-  | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Options]
+  | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Format1Options]
   | readonly [typeof TAKE, worker: SessionId, now: number]
   | readonly [typeof TAKE_ISOLATED, worker: SessionId, now: number, hasJoined: boolean]
   | readonly [typeof FINISH, ...run: Format1Run, now: number]
@@ -153,6 +145,18 @@ export type JobChange<T = unknown> =
   | { readonly stop: readonly number[] }
   /** Bookkeeping about these threads that changes no job. */
   | { readonly threads: readonly number[] };
+
+/** Builds the operation that adds a job. */
+export function submitOperation<T>(
+  key: string,
+  data: T,
+  now: number,
+  fields: JobFields,
+): Submit<T> {
+  const operation: [...Submit<T>] = [SUBMIT, key, data, now];
+  appendFields(operation, SUBMIT_FIELDS, fields);
+  return operation;
+}
 
 /** Throws ERR_UNSUPPORTED for an unknown operation. */
 export function describeJobs(change: unknown): JobChange {

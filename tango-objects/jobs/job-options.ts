@@ -1,4 +1,8 @@
-/** What `add`, `work` and `drain` accept. */
+/**
+ * The options of `add`, and the table of job fields. A field is an option that is stored with the job, which
+ * is every option except `key`. The table drives validation, the encoding in operations and checkpoints, the
+ * sharing of equal fields between jobs, and export and import.
+ */
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 
 export interface JobOptions {
@@ -16,35 +20,78 @@ export interface JobOptions {
   readonly everyMs?: number | undefined;
 }
 
-const NAMES = ['key', 'delayMs', 'priority', 'retries', 'backoffMs', 'everyMs'];
+export type FieldName = Exclude<keyof JobOptions, 'key'>;
+
+/** The fields of a job after validation. Only the three fields with a default are always present. */
+export interface JobFields extends Pick<JobOptions, FieldName> {
+  readonly priority: number;
+  readonly retries: number;
+  readonly backoffMs: number;
+}
+
+export interface CheckedOptions extends JobFields {
+  readonly key: string | undefined;
+}
+
+/** Fields are primitives, so that Object.is() can compare them and jobs can share them. */
+type FieldValue = number | string | boolean | undefined;
+
+interface JobField<Value extends FieldValue> {
+  /** The value that is stored if the option is omitted. */
+  readonly default: undefined extends Value ? undefined : Value;
+  /** Throws ERR_INVALID_ARGUMENT if a value other than undefined is invalid. */
+  check(name: string, value: unknown): void;
+}
+
 const PRIORITY_MAX = 1000;
 const RETRIES_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1024;
 
-/** JobOptions after validation, with the defaults that do not depend on other options. */
-export interface CheckedOptions {
-  readonly key: string | undefined;
-  readonly delayMs: number | undefined;
-  readonly priority: number;
-  readonly retries: number;
-  readonly backoffMs: number;
-  readonly everyMs: number | undefined;
-}
+/**
+ * The order of the rows is part of the stored format, so a new field goes at the end. Its `default` is
+ * undefined, and the code that reads the field supplies any fallback value. A job that omits the option then
+ * spends no memory or bytes on it, and is encoded exactly as before.
+ */
+const JOB_FIELDS: { readonly [Name in FieldName]: JobField<JobFields[Name]> } = {
+  priority: {
+    default: 0,
+    check: (name, value) => checkInteger(name, value, -PRIORITY_MAX, PRIORITY_MAX),
+  },
+  retries: { default: 10, check: (name, value) => checkInteger(name, value, 0, RETRIES_MAX) },
+  backoffMs: { default: 1000, check: checkMs },
+  everyMs: { default: undefined, check: (name, value) => checkMs(name, value, 1) },
+  delayMs: { default: undefined, check: checkMs },
+};
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** The fields in the order of the table, which is their order in checkpoints and exports. */
+export const FIELD_NAMES = Object.keys(JOB_FIELDS) as readonly FieldName[];
+
+/** The fields in their order in a SUBMIT operation, where `delayMs` comes first. */
+export const SUBMIT_FIELDS: readonly FieldName[] = [
+  'delayMs',
+  ...FIELD_NAMES.filter((name) => name !== 'delayMs'),
+];
+
+const OPTION_NAMES = ['key', ...SUBMIT_FIELDS];
+
+/** Validates the options of `add` and fills in the defaults. Throws ERR_INVALID_ARGUMENT. */
 export function checkJob(options: JobOptions): CheckedOptions {
-  checkKeys('add', options, NAMES);
-  const { key, everyMs, delayMs, priority = 0, retries = 10, backoffMs = 1000 } = options;
+  checkKeys('add', options, OPTION_NAMES);
+  const { key } = options;
   if (key !== undefined) checkKey(key);
-  if (everyMs !== undefined) {
-    checkMs('everyMs', everyMs, 1);
-    if (key === undefined) throw invalid('key', key, 'the key of a job that repeats');
+  const checked: Partial<Record<keyof JobOptions, FieldValue>> = { key };
+  for (const name of FIELD_NAMES) {
+    const field = JOB_FIELDS[name];
+    const value = options[name];
+    if (value !== undefined) {
+      field.check(name, value);
+      checked[name] = value;
+    } else if (field.default !== undefined) checked[name] = field.default;
   }
-  if (delayMs !== undefined) checkMs('delayMs', delayMs);
-  checkMs('backoffMs', backoffMs);
-  checkInteger('priority', priority, -PRIORITY_MAX, PRIORITY_MAX);
-  checkInteger('retries', retries, 0, RETRIES_MAX);
-  return { key, priority, retries, backoffMs, everyMs, delayMs };
+  if (checked.everyMs !== undefined && key === undefined) {
+    throw invalid('key', key, 'the key of a job that repeats');
+  }
+  return checked as CheckedOptions;
 }
 
 /** Throws ERR_INVALID_ARGUMENT. */

@@ -42,6 +42,7 @@ import {
   withSuccessor,
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
+import { blankTerms } from './job-terms.ts';
 
 export const THREAD_ENDED = 'the thread that ran it has ended';
 /** An isolated job that finds no idle thread fails at this many shared crashes. */
@@ -258,14 +259,7 @@ function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const [, key, data, attempt, dueAt, error] = operation;
   const current = table.get(key);
   if (current !== undefined) return table.set({ ...current, error });
-  const terms = {
-    priority: 0,
-    retries: 0,
-    backoffMs: 0,
-    everyMs: undefined,
-    delayMs: undefined,
-    isImmediate: false,
-  };
+  const terms = blankTerms();
   table.setFailed({ ...table.create(key, { data: keep(data), terms, dueAt }), attempt, error });
   table.limitFailed();
 }

@@ -1,7 +1,9 @@
 /** When a job is due: after `add`, after a failed attempt, and after a run of a repeating job. All pure. */
 import { keep } from '../base/stored-value.ts';
 import type { JobEntry, Next } from './job-entry.ts';
-import type { JobTerms, Submit } from './job-operation.ts';
+import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
+import { SUBMIT_FIELDS } from './job-options.ts';
+import { blankTerms, type JobTerms, readFields } from './job-terms.ts';
 
 /** The backoff stops doubling here. A longer `backoffMs` is used as it is. */
 const BACKOFF_MS_MAX = 3_600_000;
@@ -10,7 +12,10 @@ const DOUBLINGS_MAX = 40;
 
 /** What the operation adds. `current`: the waiting or running job with the same key. */
 export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefined): Next<T> {
-  const [, , data, now, given, priority, retries, backoffMs, everyMs] = operation;
+  const [, , data, now] = operation;
+  const terms = blankTerms();
+  readFields(terms, SUBMIT_FIELDS, operation, SUBMIT_FIELDS_START);
+  const { delayMs: given, everyMs } = terms;
   const dueAt = now + (given ?? everyMs ?? 0);
   let delayMs: number | undefined;
   if (everyMs !== undefined) {
@@ -18,8 +23,8 @@ export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefi
     const before = (current?.next ?? current)?.terms;
     delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
   }
-  const isImmediate = everyMs === undefined && !given;
-  const terms = { priority, retries, backoffMs, everyMs, delayMs, isImmediate };
+  terms.delayMs = delayMs;
+  terms.isImmediate = everyMs === undefined && !given;
   return { data: keep(data), dueAt, terms };
 }
 

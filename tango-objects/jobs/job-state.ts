@@ -10,10 +10,13 @@
  *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
  *
  * Only an isolated job has `sharedCrashes` and `hasJoined`. `isImmediate` is stored as a `delayMs` of 0.
+ * Any further field of the table in job-options.ts follows `delayMs`, and is optional in the same way.
  */
 import { contentOf, keep } from '../base/stored-value.ts';
 import { type JobEntry, type Next, newJob } from './job-entry.ts';
 import { checkFlags, unknownData } from './job-operation.ts';
+import { FIELD_NAMES } from './job-options.ts';
+import { appendFields, blankTerms, readFields } from './job-terms.ts';
 
 export interface Counters {
   readonly added: number;
@@ -29,6 +32,11 @@ export type DecodedState<T> =
 export const JOB_LENGTH_MAX = 11;
 /** How many elements `own` and `next` have in common at their start. */
 export const COMMON_LENGTH = 6;
+/** The index of the first job field in `own` and `next`. */
+const FIELDS_START = 2;
+/** The fields that `own` and `next` always contain, and the optional fields at the end of these lists. */
+const COMMON_FIELDS = FIELD_NAMES.slice(0, COMMON_LENGTH - FIELDS_START);
+const OPTIONAL_FIELDS = FIELD_NAMES.slice(COMMON_FIELDS.length);
 
 export function* encodeStates<T>(
   { added, failures, paused }: Counters,
@@ -59,11 +67,12 @@ export function decodeState<T>(state: unknown): DecodedState<T> {
 }
 
 function encodeNext<T>({ data, terms, dueAt }: Next<T>, plannedAt?: number): unknown[] {
-  const { priority, retries, backoffMs, everyMs } = terms;
-  const delayMs = terms.isImmediate ? 0 : terms.delayMs;
-  const list: unknown[] = [contentOf(data), dueAt, priority, retries, backoffMs, everyMs];
+  const list: unknown[] = [contentOf(data), dueAt];
+  for (const name of COMMON_FIELDS) list.push(terms[name]);
   if (plannedAt !== undefined) list.push(plannedAt);
-  if (delayMs !== undefined) list.push(delayMs);
+  const delayIndex = list.length;
+  appendFields(list, OPTIONAL_FIELDS, terms);
+  if (terms.isImmediate) list[delayIndex] = 0;
   return list;
 }
 
@@ -88,13 +97,15 @@ function decodeJob<T>(state: readonly unknown[]): JobEntry<T> {
   };
 }
 
-/** `delayIndex`: where the list has its optional last element. */
+/** @param delayIndex The index of `delayMs`, which is the first optional field. */
 function decodeNext<T>(list: readonly unknown[], delayIndex: number): Next<T> {
-  checkList('options', list, delayIndex + 1);
-  const [data, dueAt, priority, retries, backoffMs, everyMs] = list as [T, ...number[]];
-  const isImmediate = everyMs === undefined && list[delayIndex] === 0;
-  const delayMs = isImmediate ? undefined : (list[delayIndex] as number | undefined);
-  const terms = { priority, retries, backoffMs, everyMs, delayMs, isImmediate };
+  checkList('options', list, delayIndex + OPTIONAL_FIELDS.length);
+  const [data, dueAt] = list as [T, number];
+  const terms = blankTerms();
+  readFields(terms, COMMON_FIELDS, list, FIELDS_START);
+  readFields(terms, OPTIONAL_FIELDS, list, delayIndex);
+  terms.isImmediate = terms.everyMs === undefined && terms.delayMs === 0;
+  if (terms.isImmediate) terms.delayMs = undefined;
   return { data: keep(data), dueAt, terms };
 }
 

@@ -1,8 +1,8 @@
 /** Jobs as they are exported and imported: independent of the threads and job numbers of one log. */
 import { keep, shown } from '../base/stored-value.ts';
 import { NEW_ISOLATION } from './job-entry.ts';
-import type { JobTerms } from './job-operation.ts';
 import type { JobTable } from './job-table.ts';
+import type { JobTerms } from './job-terms.ts';
 
 export interface SavedSuccessor<T> {
   readonly data: T;

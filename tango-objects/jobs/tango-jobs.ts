@@ -40,8 +40,8 @@ import {
   RECOVER,
   RECOVERED_AT_ONCE,
   STOP_THREADS,
-  SUBMIT,
   type Submit,
+  submitOperation,
   TAKE,
   TAKE_ISOLATED,
   ThreadFlag,
@@ -334,16 +334,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   #operationOf(data: T, options: JobOptions): Submit<T> {
-    const {
-      key = this.#newKey(),
-      priority,
-      retries,
-      backoffMs,
-      everyMs,
-      delayMs,
-    } = checkJob(options);
-    const job = [SUBMIT, key, data, Date.now(), delayMs, priority, retries, backoffMs] as const;
-    return everyMs === undefined ? job : [...job, everyMs];
+    const checked = checkJob(options);
+    return submitOperation(checked.key ?? this.#newKey(), data, Date.now(), checked);
   }
 
   #newKey(): string {

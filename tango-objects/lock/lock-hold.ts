@@ -1,6 +1,6 @@
 /** A lock, as its holder has it and as others see it. */
 import { TangoError } from '../../common/tango-error.ts';
-import { takeTurns } from '../../runtime/log/turns.ts';
+import { inTurns } from '../../runtime/log/turns.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
 
 export interface LockHolder {
@@ -27,10 +27,6 @@ interface HeldLock {
  * protected by `signal` and, reliably, by `token`.
  */
 export class LockHold implements AsyncDisposable {
-  static {
-    takeTurns(LockHold, 'release');
-  }
-
   /**
    * Fencing token: pass it to resources outside this log, and let them refuse any token lower than one
    * they have seen, since a thread that was blocked may not know yet that it has lost the lock.
@@ -65,10 +61,10 @@ export class LockHold implements AsyncDisposable {
    */
   release(): Promise<boolean> {
     // Called immediately: what is refused in a body has to fail the body.
-    if (this.#lock.isInBody()) return Promise.resolve(this.#lock.releaseSync());
+    if (this.#lock.isInBody()) return inTurns(Promise.resolve(this.#lock.releaseSync()));
     const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
     // AFTER it is in the log: changes made before, and not yet there, rely on the lock.
-    return released.finally(() => this.#session.giveBack());
+    return inTurns(released.finally(() => this.#session.giveBack()));
   }
 
   /** As release; blocks. */

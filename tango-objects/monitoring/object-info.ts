@@ -8,14 +8,8 @@ import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { isCorrupt } from '../../runtime/objects/records/change-errors.ts';
 import type { ObjectId } from '../../runtime/objects/records/record.ts';
 import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
-import { TangoJobs } from '../jobs/tango-jobs.ts';
-import { LEDGER_COUNT, TangoLedgers } from '../ledgers/tango-ledgers.ts';
-import { TangoList } from '../list/tango-list.ts';
+import { descriptorOf } from '../built-in-types.ts';
 import { LockTable } from '../lock/lock-table.ts';
-import { ReplicatedMap } from '../map/replicated-map.ts';
-import { TangoNamespace } from '../namespace/tango-namespace.ts';
-import { TangoQueue } from '../queue/tango-queue.ts';
-import { TangoSet } from '../set/tango-set.ts';
 
 export interface ObjectInfo {
   /** Its name. */
@@ -52,13 +46,7 @@ export function openView({ hosted }: PastWorld, object: ObjectId): unknown {
 
 /** undefined: objects of its class have none. */
 export function elementsOf(view: unknown): number | undefined {
-  if (view instanceof ReplicatedMap || view instanceof TangoSet) return view.size;
-  if (view instanceof TangoList || view instanceof TangoQueue) return view.length;
-  if (view instanceof TangoNamespace) return view.nodeCount;
-  if (view instanceof TangoLedgers) return view[LEDGER_COUNT];
-  if (!(view instanceof TangoJobs)) return undefined;
-  const { waiting, running, failed } = view.stats();
-  return waiting + running + failed;
+  return descriptorOf(view)?.countElements?.(view);
 }
 
 /** An object that has just been dropped, or whose view has failed, does not hide the others. */

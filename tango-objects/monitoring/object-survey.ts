@@ -7,9 +7,12 @@ import type { PastWorld } from '../../runtime/objects/history/history.ts';
 import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts';
 import { countChanges } from '../../runtime/stats/object-figures.ts';
 import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
+import type { TypeDescriptor } from '../base/type-descriptor.ts';
+import { BUILT_IN_TYPES } from '../built-in-types.ts';
 import { type JobInfo, type JobStats, TangoJobs } from '../jobs/tango-jobs.ts';
 import type { LockHolder } from '../lock/lock-hold.ts';
 import { LockTable } from '../lock/lock-table.ts';
+import { ReplicatedMap } from '../map/replicated-map.ts';
 import { elementsOf, isLocks, openView, unlessGone } from './object-info.ts';
 
 const OBJECTS_MAX = 50;
@@ -22,8 +25,12 @@ const JOBS_MAX = 5;
 /** What is copied only to count its elements: objects, and their bytes in a checkpoint. */
 const [COUNTED_MAX, COUNTED_BYTES_MAX] = [200, 8 * 2 ** 20];
 
-export const MAP_CLASSES: readonly string[] = ['map', 'sorted-map', 'log-map'];
-const COUNTED_CLASSES = [...MAP_CLASSES, 'set', 'list', 'queue', 'namespace', 'ledgers'];
+/** The names of the types whose objects have a page of entries. */
+export const MAP_CLASSES = typeNames(({ type }) => type.prototype instanceof ReplicatedMap);
+/** The names of the types that are copied to count their elements. Jobs are copied for their own panel. */
+const COUNTED_CLASSES = typeNames(
+  ({ type, countElements }) => countElements !== undefined && type !== TangoJobs,
+);
 
 export interface ObjectRow extends ListedObject {
   readonly bytes: number;
@@ -123,6 +130,10 @@ export class ObjectSurvey {
     }
     return [...shown.filter(isClosed), ...counted];
   }
+}
+
+function typeNames(matches: (descriptor: TypeDescriptor<unknown>) => boolean): readonly string[] {
+  return BUILT_IN_TYPES.filter(matches).map(({ type }) => type.typeName);
 }
 
 function isJobs({ type }: ListedObject): boolean {

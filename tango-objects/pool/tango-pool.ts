@@ -2,7 +2,7 @@
 import { Conditions } from '../../actors/conditions.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError, withCaller } from '../../common/tango-error.ts';
-import { takeTurns } from '../../runtime/log/turns.ts';
+import { inTurns, runInTurns } from '../../runtime/log/turns.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import { apart, clearTimeout, performance, setTimeout } from '../../shared-memory/real-time.ts';
@@ -46,10 +46,6 @@ export interface PoolStats {
 }
 
 export class TangoPool<M = TaskModule> implements AsyncDisposable {
-  static {
-    takeTurns(TangoPool, 'run', 'onceBelow', 'drained', 'close');
-  }
-
   readonly #threads: PoolThreads;
   /**
    * Not piscina's own queue: that leaves out tasks with a signal when it counts, and may change the order.
@@ -92,45 +88,30 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * this rejects with ERR_ACTOR_EXITED, with the error as its cause. If a task is ended, what it had changed
    * before remains, and what was under way is either in the log or not; the task does nothing more.
    */
-  async run<K extends TaskName<M>>(
+  run<K extends TaskName<M>>(
     task: K,
     ...rest: TaskArguments<M, K, TaskOptions>
   ): Promise<TaskResult<M, K>> {
     const [input, options = {}] = rest as [input?: unknown, options?: TaskOptions];
-    if (typeof task !== 'string') throw invalid('task', task, 'a string');
-    checkKeys('run', options, ['signal', 'transferList']);
-    const { transferList = [] } = options;
-    if (!Array.isArray(transferList)) throw invalid('transferList', transferList, 'an array');
-    const signal = checkSignal(options.signal);
-    if (this.#closing !== undefined) throw closedError();
-    const began = performance.now();
-    try {
-      const outcome = await this.#runInTurn({ task, input }, transferList, signal);
-      recordMs(this.#runTimes, outcome.ms);
-      recordMs(this.#waitTimes, performance.now() - began - outcome.ms);
-      if ('error' in outcome) throw errorFrom(outcome.error);
-      this.#completed++;
-      return outcome.value as TaskResult<M, K>;
-    } catch (error) {
-      this.#failed++;
-      throw withCaller(error);
-    } finally {
-      this.#conditions.look();
-    }
+    return inTurns(this.#run<TaskResult<M, K>>(task, input, options));
   }
 
   /**
    * Resolves once fewer than `waiting` tasks wait for a thread: back-pressure for callers that submit many
    * tasks. With a limit of at most `maxQueue`, a single producer is never refused.
    */
-  async onceBelow(waiting: number): Promise<void> {
-    checkInteger('waiting', waiting, 1, Number.MAX_SAFE_INTEGER);
-    await this.#conditions.once(() => this.#line.length < waiting);
+  onceBelow(waiting: number): Promise<void> {
+    return runInTurns(async () => {
+      checkInteger('waiting', waiting, 1, Number.MAX_SAFE_INTEGER);
+      await this.#conditions.once(() => this.#line.length < waiting);
+    });
   }
 
   /** Resolves once no task is waiting or running. */
-  async drained(): Promise<void> {
-    await this.#conditions.once(() => this.#line.taken === 0);
+  drained(): Promise<void> {
+    return runInTurns(async () => {
+      await this.#conditions.once(() => this.#line.taken === 0);
+    });
   }
 
   /** Counters since the pool was made. Never blocks, also after close(). */
@@ -152,19 +133,21 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * the threads. Resolves after their last instructions. A second call with less patience shortens the
    * first one.
    */
-  async close(options: PoolCloseOptions = {}): Promise<void> {
-    checkKeys('close', options, ['drain', 'timeoutMs']);
-    const { drain = true, timeoutMs } = options;
-    if (typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
-    if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
-    this.#closing ??= apart(() => this.#close());
-    if (!drain || timeoutMs === 0) this.#stop();
-    else if (timeoutMs !== undefined) {
-      const late = setTimeout(() => this.#stop(), timeoutMs).unref();
+  close(options: PoolCloseOptions = {}): Promise<void> {
+    return runInTurns(async () => {
+      checkKeys('close', options, ['drain', 'timeoutMs']);
+      const { drain = true, timeoutMs } = options;
+      if (typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
+      if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
+      this.#closing ??= apart(() => this.#close());
+      if (!drain || timeoutMs === 0) this.#stop();
+      else if (timeoutMs !== undefined) {
+        const late = setTimeout(() => this.#stop(), timeoutMs).unref();
+        await this.#closing;
+        clearTimeout(late);
+      }
       await this.#closing;
-      clearTimeout(late);
-    }
-    await this.#closing;
+    });
   }
 
   /** @internal Releases the jobs that the pool's threads are running, and ends their work() calls. */
@@ -174,6 +157,29 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async #run<R>(task: unknown, input: unknown, options: TaskOptions): Promise<R> {
+    if (typeof task !== 'string') throw invalid('task', task, 'a string');
+    checkKeys('run', options, ['signal', 'transferList']);
+    const { transferList = [] } = options;
+    if (!Array.isArray(transferList)) throw invalid('transferList', transferList, 'an array');
+    const signal = checkSignal(options.signal);
+    if (this.#closing !== undefined) throw closedError();
+    const began = performance.now();
+    try {
+      const outcome = await this.#runInTurn({ task, input }, transferList, signal);
+      recordMs(this.#runTimes, outcome.ms);
+      recordMs(this.#waitTimes, performance.now() - began - outcome.ms);
+      if ('error' in outcome) throw errorFrom(outcome.error);
+      this.#completed++;
+      return outcome.value as R;
+    } catch (error) {
+      this.#failed++;
+      throw withCaller(error);
+    } finally {
+      this.#conditions.look();
+    }
   }
 
   async #runInTurn(...run: Parameters<PoolThreads['run']>): Promise<TaskOutcome> {

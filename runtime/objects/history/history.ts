@@ -25,7 +25,7 @@ import {
   type Position,
   type Procedure,
   pinLog,
-  takeTurns,
+  runInTurns,
   unwritten,
 } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
@@ -50,10 +50,6 @@ export interface ObjectsAt {
  * `values: 'log'`, ledgers).
  */
 export class Snapshot implements ObjectsAt {
-  static {
-    takeTurns(Snapshot, 'object');
-  }
-
   /** Exclusive. */
   readonly position: Position;
   readonly #world: PastWorld;
@@ -100,12 +96,14 @@ export class Snapshot implements ObjectsAt {
    * The object of that name as it was; one without any changes if it did not exist yet. `options`: those of
    * the first call count. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_CLOSED.
    */
-  async object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    checkObject(type, name);
-    const { keeper } = type;
-    if (keeper === undefined) return this.#object(type, name, options);
-    const whole = await this.#object(keeper, keeperName(keeper), undefined);
-    return whole.part(type as ObjectType<O & object>, name);
+  object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
+    return runInTurns(async () => {
+      checkObject(type, name);
+      const { keeper } = type;
+      if (keeper === undefined) return this.#object(type, name, options);
+      const whole = await this.#object(keeper, keeperName(keeper), undefined);
+      return whole.part(type as ObjectType<O & object>, name);
+    });
   }
 
   /** @internal Everything that has a name, in the order of creation, for tools that know no names. */

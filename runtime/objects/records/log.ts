@@ -29,4 +29,4 @@ export { Line } from '../../log/queue.ts';
 export { readPosition, unwritten } from '../../log/read.ts';
 export { type Completion, Settled } from '../../log/settled.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
-export { inTurns, isTurnOver, Turns, takeTurns } from '../../log/turns.ts';
+export { inTurns, isTurnOver, runInTurns, Turns } from '../../log/turns.ts';

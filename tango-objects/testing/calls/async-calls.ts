@@ -1,7 +1,8 @@
 /** For tests: every public call that returns a promise, as it may be made again and again. */
 import type { Job } from '../../jobs/job.ts';
 import { TangoMap } from '../../map/tango-map.ts';
-import { attach, type Tango, type TangoSnapshot } from '../../tango.ts';
+import { attach, type Tango } from '../../tango.ts';
+import type { TangoSnapshot } from '../../tango-snapshot.ts';
 
 export type Calls = Readonly<Record<string, () => unknown>>;
 
@@ -98,6 +99,7 @@ function logCalls({ log }: Tango, position: number): Record<string, Calls> {
 function snapshotCalls(past: TangoSnapshot): Calls {
   return {
     counter: () => past.counter('counter'),
+    jobs: () => past.jobs('jobs'),
     ledgers: () => past.ledgers('ledgers'),
     list: () => past.list('list'),
     lock: () => past.lock('lock'),

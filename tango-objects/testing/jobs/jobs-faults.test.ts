@@ -11,7 +11,7 @@ import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import { jobLines } from '../../export/job-lines.ts';
+import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
 import { PLACES, Places } from '../contract/places.ts';
@@ -385,6 +385,7 @@ test('an export carries successors, schedules and isolation, and an import resto
     { key: 'c', data: 4, dueAt: 9e12, everyMs: 9e12, delayMs: 0, interrupted: true },
   ];
   const tango = await logs.open();
+  const jobLines = classOfLine('jobs', {});
   const target = await jobLines.begin(tango, 'jobs');
   for (const line of lines) target.take(line, Date.now());
   const line = { key: 'd', data: 0, dueAt: 0 };

@@ -5,16 +5,24 @@
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
  *     {"key":"report","data":{…},"dueAt":1767225600000,"attempt":1,"next":{"data":{…},"dueAt":1767312000000}}
  */
-import { checkJob, checkKey } from '../jobs/job-options.ts';
-import type { SavedJob, SavedSuccessor } from '../jobs/saved-jobs.ts';
-import { TangoJobs } from '../jobs/tango-jobs.ts';
-import { checkFields, countOf, type Fields, LineError, linesOf, timeOf } from './class-lines.ts';
 
-const TERMS = ['priority', 'retries', 'backoffMs', 'everyMs', 'delayMs'];
+import {
+  checkFields,
+  countOf,
+  type Fields,
+  LineError,
+  timeOf,
+  type ViewLines,
+} from '../export/class-lines.ts';
+import { checkJob, checkKey, FIELD_NAMES } from './job-options.ts';
+import { blankTerms } from './job-terms.ts';
+import type { SavedJob, SavedSuccessor } from './saved-jobs.ts';
+import type { TangoJobs } from './tango-jobs.ts';
+
 const PROGRESS = ['plannedAt', 'attempt', 'error', 'interrupted', 'failed', 'isolated', 'next'];
 
-export const jobLines = linesOf<TangoJobs>({
-  type: TangoJobs,
+export const jobLines: ViewLines<TangoJobs> = {
+  timeFields: ['dueAt', 'plannedAt'],
   *lines(jobs) {
     for (const job of jobs.saved()) yield fieldsOf(job);
   },
@@ -23,7 +31,7 @@ export const jobLines = linesOf<TangoJobs>({
       if (!jobs.put(jobOf(fields))) throw new LineError('there is a job with this key already');
     },
   }),
-});
+};
 
 function fieldsOf(job: SavedJob<unknown>): Fields {
   const { key, dueAt, plannedAt, attempt, error, isFailed: failed, isIsolated: isolated } = job;
@@ -43,7 +51,7 @@ function fieldsOf(job: SavedJob<unknown>): Fields {
 
 /** `isImmediate` is left out: an imported job is due by its `dueAt`. */
 function successorFields({ data, dueAt, terms }: SavedSuccessor<unknown>): Fields {
-  const { isImmediate: _, ...options } = terms;
+  const options = Object.fromEntries(FIELD_NAMES.map((name) => [name, terms[name]]));
   return { data, dueAt, ...withoutDefaults(options, { ...checkJob({}) }) };
 }
 
@@ -53,7 +61,7 @@ function withoutDefaults(fields: Fields, defaults: Fields): Fields {
 }
 
 function jobOf(fields: Fields): SavedJob<unknown> {
-  checkFields(fields, ['key', 'data', 'dueAt'], [...TERMS, ...PROGRESS]);
+  checkFields(fields, ['key', 'data', 'dueAt'], [...FIELD_NAMES, ...PROGRESS]);
   const { key, error } = fields;
   checkKey(key);
   const own = successorOf(key, fields);
@@ -76,19 +84,19 @@ function jobOf(fields: Fields): SavedJob<unknown> {
 
 function nextOf(key: string, next: unknown): SavedSuccessor<unknown> {
   if (typeof next !== 'object' || next === null) throw new LineError('"next" must be an object');
-  checkFields(next as Fields, ['data', 'dueAt'], TERMS);
+  checkFields(next as Fields, ['data', 'dueAt'], FIELD_NAMES);
   return successorOf(key, next as Fields);
 }
 
 function successorOf(key: string, fields: Fields): SavedSuccessor<unknown> {
-  const options = Object.entries(fields).filter(([name]) => TERMS.includes(name));
+  const options = FIELD_NAMES.map((name) => [name, fields[name]]);
   const { key: _, ...terms } = checkJob({ key, ...Object.fromEntries(options) });
   if (terms.delayMs !== undefined && terms.everyMs === undefined) {
     throw new LineError('"delayMs" needs "everyMs": the time of any other job is its "dueAt"');
   }
   return {
     data: fields.data,
-    terms: { ...terms, isImmediate: false },
+    terms: Object.assign(blankTerms(), terms),
     dueAt: timeOf(fields, 'dueAt'),
   };
 }

@@ -1,18 +1,18 @@
 /** Lines of namespaces: a node each, parents first. Ephemeral nodes ended with their sessions. */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import { checkPath, childOf, parentOf, ROOT } from '../namespace/node-path.ts';
-import { newNode, PERSISTENT, type TreeNode } from '../namespace/node-tree.ts';
-import { TangoNamespace } from '../namespace/tango-namespace.ts';
 import {
   checkFields,
   countOf,
   type Fields,
   LineError,
-  linesOf,
   type NewObject,
   timeOf,
-} from './class-lines.ts';
+  type ViewLines,
+} from '../export/class-lines.ts';
+import { checkPath, childOf, parentOf, ROOT } from './node-path.ts';
+import { newNode, PERSISTENT, type TreeNode } from './node-tree.ts';
+import { TangoNamespace } from './tango-namespace.ts';
 
 class NewNamespace extends TangoNamespace {
   /** Part of the next checkpoint, and in no entry of the log: no change makes a node of any version. */
@@ -21,8 +21,8 @@ class NewNamespace extends TangoNamespace {
   }
 }
 
-export const namespaceLines = linesOf<TangoNamespace>({
-  type: TangoNamespace,
+export const namespaceLines: ViewLines<TangoNamespace> = {
+  timeFields: ['ctime', 'mtime'],
   filled: NewNamespace,
   count: (namespace) => {
     let count = 0;
@@ -32,7 +32,7 @@ export const namespaceLines = linesOf<TangoNamespace>({
   lines,
   fill: (namespace, tango) =>
     filling(namespace as NewNamespace, () => Math.max(0, tango.log.tailSync() - 1)),
-});
+};
 
 function* lines(namespace: TangoNamespace): Iterable<Fields> {
   const waiting = [ROOT];

@@ -3,15 +3,16 @@
  *
  *     {"created":9,"ledgers":[0,3]}   {"ledger":3,"entry":{"$Uint8Array":"…"}}   {"ledger":3,"sealed":true}
  */
-import { TangoLedgers } from '../ledgers/tango-ledgers.ts';
+
 import {
   checkFields,
   countOf,
   type Fields,
   LineError,
-  linesOf,
   type NewObject,
-} from './class-lines.ts';
+  type ViewLines,
+} from '../export/class-lines.ts';
+import { TangoLedgers } from './tango-ledgers.ts';
 
 /** Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one. */
 class NewLedgers extends TangoLedgers {
@@ -21,12 +22,12 @@ class NewLedgers extends TangoLedgers {
   }
 }
 
-export const ledgerLines = linesOf<TangoLedgers>({
-  type: TangoLedgers,
+export const ledgerLines: ViewLines<TangoLedgers> = {
+  timeFields: [],
   filled: NewLedgers,
   lines,
   fill: (ledgers) => filling(ledgers as NewLedgers),
-});
+};
 
 async function* lines(all: TangoLedgers): AsyncGenerator<Fields> {
   const ledgers = all.list();

@@ -1,0 +1,13 @@
+/** The descriptor of TangoJobs. Its elements are the jobs in all states. */
+import { defineType } from '../base/type-descriptor.ts';
+import { jobLines } from './job-lines.ts';
+import { TangoJobs } from './tango-jobs.ts';
+
+export const jobsDescriptor = defineType<TangoJobs>({
+  type: TangoJobs,
+  countElements: (jobs) => {
+    const { waiting, running, failed } = jobs.stats();
+    return waiting + running + failed;
+  },
+  lines: jobLines,
+});

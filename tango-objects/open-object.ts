@@ -1,0 +1,47 @@
+/** Opens built-in objects by name. Shared by the methods of Tango and of TangoSnapshot. */
+import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
+import type { ObjectType } from '../runtime/objects/base/object-type.ts';
+import type { ObjectsAt } from '../runtime/objects/history/history.ts';
+import { type LockOptions, lockWith, TangoLock } from './lock/tango-lock.ts';
+import type { MapOptions } from './map/map-options.ts';
+import { TangoLogMap } from './map/tango-log-map.ts';
+import { TangoMap } from './map/tango-map.ts';
+
+/** A Tango or a snapshot. */
+type ObjectOpener = Pick<ObjectsAt, 'object'>;
+
+/** Opens an object whose type accepts only the options that all objects have. */
+export function openObject<O>(
+  from: ObjectOpener,
+  type: ObjectType<O>,
+  name: string,
+  options: ObjectOptions = {},
+): Promise<O> {
+  try {
+    checkObjectOptions('this object', options);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  const { durability } = options;
+  return from.object(type, name, durability && { durability });
+}
+
+/** Opens a TangoLogMap if `options.values` is 'log', and a TangoMap otherwise. */
+export function openMap<K, V>(
+  from: ObjectOpener,
+  name: string,
+  options: MapOptions<K, V> | undefined,
+): Promise<TangoLogMap<K, V>> | Promise<TangoMap<K, V>> {
+  if (options?.values === 'log') return from.object<TangoLogMap<K, V>>(TangoLogMap, name, options);
+  return from.object<TangoMap<K, V>>(TangoMap, name, options);
+}
+
+/** Opens a lock. All locks are stored in one object, so lockWith() applies the options, not object(). */
+export function openLock(
+  from: ObjectOpener,
+  name: string,
+  options: LockOptions | undefined,
+): Promise<TangoLock> {
+  if (options === undefined) return from.object(TangoLock, name);
+  return lockWith(options, () => from.object(TangoLock, name));
+}
