@@ -107,14 +107,14 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
   }
 
   protected async _batch(operations: readonly Operation[], options: WriteOptions): Promise<void> {
-    const { map, binding } = this.#access;
+    const { map, log } = this.#access;
     const changeAll = (): void => {
       for (const operation of operations) {
         if (operation.type === 'put') map.setSync(keyOf(operation.key), operation.value);
         else map.deleteSync(keyOf(operation.key));
       }
     };
-    await this.#access.track(binding.transact(() => this.#durably(options, changeAll)));
+    await this.#access.track(log.transact(() => this.#durably(options, changeAll)));
   }
 
   protected async _clear(range: LevelRange & WriteOptions): Promise<void> {
@@ -149,7 +149,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
   }
 
   #durably<T>({ sync }: WriteOptions, changes: () => T): T {
-    return sync ? this.#access.binding.withDurability('commit', changes) : changes();
+    return sync ? this.#access.log.withDurability('commit', changes) : changes();
   }
 }
 
@@ -158,9 +158,9 @@ function accessTo(map: Given, stale: boolean): LevelAccess {
 }
 
 /** The part of the manifest that depends on where the log lives. */
-function capabilitiesOf({ needsSync, isClustered, binding }: LevelAccess): object {
+function capabilitiesOf({ needsSync, isClustered, log }: LevelAccess): object {
   // The manifest may claim implicit snapshots only if they are taken synchronously.
   const implicitSnapshots = !needsSync;
-  const permanence = isClustered || binding.told !== undefined;
+  const permanence = isClustered || log.isOnDisk;
   return { implicitSnapshots, snapshots: implicitSnapshots, permanence };
 }

@@ -8,22 +8,8 @@ import { checkOptions, ignoreIndex, type StoreOptions } from './options.ts';
 type CacheKey = [namespace: string, key: string];
 export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 
-/** cache-manager 5 calls these methods on its store. Later versions need a Keyv instead. */
-const CACHE_MANAGER_5_METHODS = ['del', 'reset', 'mget', 'mset', 'mdel', 'keys', 'ttl'];
-
 /** Keyv wants an emitter. Nothing is emitted: a call that fails rejects, and Keyv reports that. */
 export abstract class CacheStore extends EventEmitter {
-  static {
-    const value = (): Promise<never> => Promise.reject(outsideKeyv());
-    for (const name of CACHE_MANAGER_5_METHODS) {
-      Object.defineProperty(CacheStore.prototype, name, {
-        value,
-        writable: true,
-        configurable: true,
-      });
-    }
-  }
-
   readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
   /** Keyv 4 and 5 iterate only over stores that name a database from their lists. */
   readonly #opts = { dialect: 'sqlite', url: '' };
@@ -136,6 +122,37 @@ export abstract class CacheStore extends EventEmitter {
       await this.#access.track(this.#access.map.set(this.#keyOf(key), value, options));
     }
     return true;
+  }
+
+  // cache-manager 5 calls the following methods on its store, while later versions need a Keyv. They reject
+  // with an error that says so, and are protected because they are not part of the store's interface.
+
+  protected async del(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async reset(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async mget(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async mset(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async mdel(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async keys(): Promise<never> {
+    throw outsideKeyv();
+  }
+
+  protected async ttl(): Promise<never> {
+    throw outsideKeyv();
   }
 
   #keyOf(key: string): CacheKey {

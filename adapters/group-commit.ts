@@ -3,7 +3,8 @@
  * If that transaction has to queue behind earlier calls, as it often does in a cluster, later calls join it
  * until its body starts.
  */
-import { type ObjectBinding, TangoError } from '../index.ts';
+import { TangoError } from '../index.ts';
+import type { AdapterLog } from './maps.ts';
 
 /** Limits the size of a group, which has to fit in one transaction. */
 const CHARACTERS_MAX = 4096;
@@ -21,18 +22,18 @@ interface Group {
 }
 
 export class GroupCommit {
-  readonly #binding: ObjectBinding;
+  readonly #log: AdapterLog;
   /** The queued group that calls can still join. */
   #open: Group | undefined;
 
-  constructor(binding: ObjectBinding) {
-    this.#binding = binding;
+  constructor(log: AdapterLog) {
+    this.#log = log;
   }
 
   /** Runs `body` atomically, and resolves to its result. `body` changes only `key`, and may run again. */
   run<T>(key: string, body: () => T): Promise<T> {
     // A call within the application's transaction is part of that transaction.
-    if (this.#binding.isInBody()) return new Promise((resolve) => resolve(body()));
+    if (this.#log.isInTransaction()) return new Promise((resolve) => resolve(body()));
     return new Promise((resolve, reject) => {
       const call = { body, resolve, reject };
       const characters = CHARACTERS_PER_CALL + key.length;
@@ -55,7 +56,7 @@ export class GroupCommit {
     const { calls } = group;
     let hasThrown = false;
     try {
-      const results = await this.#binding.transact(() => {
+      const results = await this.#log.transact(() => {
         if (this.#open === group) this.closeGroup();
         hasThrown = true;
         const all = calls.map(({ body }) => body());

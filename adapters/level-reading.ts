@@ -90,12 +90,12 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
  * the later ones, and does not block.
  */
 function entriesOf(
-  { map, binding, needsSync }: LevelAccess,
+  { map, log, needsSync }: LevelAccess,
   bounds: Bounds,
   snapshot: LevelSnapshot | undefined,
 ): Entries | Promise<Entries> {
   if (snapshot) return snapshot.range(bounds);
-  return needsSync ? binding.transact(() => map.range(bounds)) : map.range(bounds);
+  return needsSync ? log.transact(() => map.range(bounds)) : map.range(bounds);
 }
 
 /** Settles as `result` does, or rejects as soon as `signal` is aborted. */
@@ -123,8 +123,8 @@ export class LevelSnapshot extends Snapshot {
   readonly #down: Entries;
 
   /** In a cluster this blocks for a round trip: a later answer could include writes that begin later. */
-  constructor({ map, binding }: LevelAccess, options: object) {
-    const [up, down] = binding.transactSync(() => [map.range(), map.range({ reverse: true })]);
+  constructor({ map, log }: LevelAccess, options: object) {
+    const [up, down] = log.transactSync(() => [map.range(), map.range({ reverse: true })]);
     super(options);
     this.#up = up;
     this.#down = down;

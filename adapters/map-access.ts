@@ -2,15 +2,15 @@
  * How a store reads and writes its map. Reads are linearizable wherever the log lives: within one process
  * every read of a map is, and in a cluster a read first waits for one round trip to etcd.
  */
-import type { ObjectBinding } from '../index.ts';
-import { type AnyMap, bindingOf } from './maps.ts';
+import { TangoMap } from '../index.ts';
+import type { AdapterLog, AnyMap } from './maps.ts';
 
 const ignore = (): void => {};
 const RESOLVED = Promise.resolve();
 
 export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
   readonly map: M;
-  readonly binding: ObjectBinding;
+  readonly log: AdapterLog;
   readonly #stale: boolean;
   /** In a cluster, a change becomes visible to its own thread only after etcd has acknowledged it. */
   #lastWrite: Promise<void> = RESOLVED;
@@ -21,12 +21,12 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
   /** `stale`: reads do not wait for the cluster. */
   constructor(map: M, stale: boolean) {
     this.map = map;
-    this.binding = bindingOf(map);
+    this.log = TangoMap.adapterLogOf(map);
     this.#stale = stale;
   }
 
   get isClustered(): boolean {
-    return this.binding.syncCluster !== undefined;
+    return this.log.syncCluster !== undefined;
   }
 
   /** Whether a read has to ask the cluster first. */
@@ -42,13 +42,13 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
   /** Like read(), but linearizable even with `stale`. */
   readLatest<T>(read: () => T | Promise<T>): Promise<T> {
     // A running transaction validates its own reads, and cannot wait.
-    if (!this.isClustered || this.binding.isInBody()) return this.readNow(read);
+    if (!this.isClustered || this.log.isInTransaction()) return this.readNow(read);
     return Promise.all([this.#sync(), this.#lastWrite]).then(read);
   }
 
   /** Like read(), but blocks the thread for the round trip. */
   readSync<T>(read: () => T): T {
-    return this.needsSync ? this.binding.transactSync(read) : read();
+    return this.needsSync ? this.log.transactSync(read) : read();
   }
 
   /** Returns `write`. Reads that start later see its effect, even if the caller does not await it. */
@@ -59,12 +59,12 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
 
   /** Await this between the steps of a long scan, so that timers and I/O can run. */
   yieldIfDue(): Promise<void> {
-    return this.binding.inTurns(RESOLVED);
+    return this.log.inTurns(RESOLVED);
   }
 
   /** Calls `read` synchronously, without asking a cluster. */
   readNow<T>(read: () => T | Promise<T>): Promise<T> {
-    return this.binding.inTurns(new Promise<T>((resolve) => resolve(read())));
+    return this.log.inTurns(new Promise<T>((resolve) => resolve(read())));
   }
 
   /** A round trip that is already in progress may predate the read, so waiting reads share the next one. */
@@ -77,7 +77,7 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
 
   readonly #startSync = (): Promise<unknown> => {
     this.#nextSync = undefined;
-    this.#currentSync = this.binding.syncCluster!().finally(() => {
+    this.#currentSync = this.log.syncCluster!().finally(() => {
       this.#currentSync = undefined;
     });
     return this.#currentSync;

@@ -1,12 +1,15 @@
 /** What all adapters need of the map that they are given. */
 import { inspect } from 'node:util';
-import { type ObjectBinding, TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
+import { TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
 
 export type AnyMap<K, V> = TangoMap<K, V> | TangoLogMap<K, V> | TangoSortedMap<K, V>;
 
 /** A map as a program passes it: opened with these types, or without any. */
 export type GivenMap<K, V> = AnyMap<K, V> | AnyMap<unknown, unknown>;
 export type GivenSortedMap<K, V> = TangoSortedMap<K, V> | TangoSortedMap;
+
+/** The calls on the log behind a map: transactions, durability and synchronization with a cluster. */
+export type AdapterLog = ReturnType<typeof TangoMap.adapterLogOf>;
 
 /** A century: as good as for ever, and its end is still a valid date. */
 const TTL_MS_MAX = 100 * 365 * 86_400_000;
@@ -20,12 +23,6 @@ export function checkMap<K, V>(map: GivenMap<K, V>): AnyMap<K, V> {
 export function checkSortedMap<K, V>(map: GivenSortedMap<K, V>): TangoSortedMap<K, V> {
   if (map instanceof TangoSortedMap) return map as TangoSortedMap<K, V>;
   throw invalid('map', map, 'the result of `await tango.sortedMap(name)`');
-}
-
-/** The connection between a map and its log. */
-export function bindingOf<K, V>(map: AnyMap<K, V>): ObjectBinding {
-  // biome-ignore lint/complexity/useLiteralKeys: it is protected, and an adapter has no `tango` to ask
-  return map['adapterBinding'];
 }
 
 /** The nearest `ttlMs` that a map takes: packages also pass zero, fractions and Infinity. */

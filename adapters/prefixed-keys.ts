@@ -10,7 +10,7 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
   constructor(map: AnyMap<string, V>, { prefix, stale }: { prefix: string; stale: boolean }) {
     super(map, stale);
     this.prefix = prefix;
-    this.#commits = new GroupCommit(this.binding);
+    this.#commits = new GroupCommit(this.log);
   }
 
   /** The keys that the view holds now, including their prefix. */

@@ -93,7 +93,7 @@ export class WebSessions<Session extends WebSession> {
    * redirect as soon as it has them. So a change must not wait for this thread's event loop.
    */
   async #send(change: Promise<unknown>): Promise<void> {
-    this.#keys.binding.sendNow();
+    this.#keys.log.sendNow();
     await change;
   }
 

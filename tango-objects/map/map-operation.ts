@@ -5,7 +5,7 @@ import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import type { MapChange } from '../base/change-types.ts';
 import type { KeyRange } from './key-range.ts';
-import { TIMELESS } from './versioned-entries.ts';
+import { NEVER, TIMELESS } from './versioned-entries.ts';
 
 /** What a change does. */
 export const SET = 0;
@@ -118,4 +118,26 @@ export function checkVersion(version: unknown): void {
   // The transaction under way may have set the key itself.
   if (Number.isSafeInteger(version) && Number(version) >= 0 && version !== ON_TRIAL) return;
   throw invalid('version', version, 'what versionOf() returned for a key that is in the log');
+}
+
+/** Builds the operation that sets a key. `deadline` is NEVER for an entry that does not expire. */
+export function setOperation<K>(key: K, value: Kept, deadline: number): Operation<K> {
+  return deadline === NEVER ? [SET, key, value] : [SET_UNTIL, key, value, deadline];
+}
+
+/** Builds the operation that sets a key only if the key is absent. */
+export function ifAbsentOperation<K>(key: K, value: Kept, deadline: number): Operation<K> {
+  if (deadline === NEVER) return [SET_IF_ABSENT, key, value];
+  return [SET_IF_ABSENT_UNTIL, key, value, deadline];
+}
+
+/** Builds the operation that sets a key only if the key still has `version`. */
+export function ifVersionOperation<K>(
+  key: K,
+  value: Kept,
+  version: number | undefined,
+  deadline: number,
+): Operation<K> {
+  if (deadline === NEVER) return [SET_IF_VERSION, key, value, version];
+  return [SET_IF_VERSION_UNTIL, key, value, version, deadline];
 }

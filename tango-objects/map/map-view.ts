@@ -90,11 +90,6 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.indexes = this.newIndexes();
   }
 
-  /** @internal For adapters/, which are given a map but not its log. */
-  protected get adapterBinding(): ObjectBinding {
-    return this.#binding;
-  }
-
   /** The value as it is read. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
   protected decoded(kept: Kept): V {
     const value = shown(kept);

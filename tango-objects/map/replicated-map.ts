@@ -1,35 +1,175 @@
-/** The changes that all kinds of map have. Their reads are in readable-map.ts, their state in map-view.ts. */
+/**
+ * The methods that all three map types offer to applications: first the reads, then the changes. The base
+ * class, MapView, holds the state and applies operations to it.
+ */
 import { types } from 'node:util';
-import { invalid } from '../../common/arguments.ts';
+import { checkFunction, invalid } from '../../common/arguments.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import { ownCopyOf } from '../base/stored-value.ts';
+import { ownCopyOf, shown } from '../base/stored-value.ts';
+import { closable } from '../collections/lazy-iterator.ts';
+import { type AdapterLog, createAdapterLog } from './adapter-log.ts';
+import { checkRange, type IndexRangeOptions, type RangeIterator } from './key-range.ts';
 import {
   CLEAR,
   DELETE,
+  ifAbsentOperation,
+  ifVersionOperation,
   type Kept,
   type Operation,
   SET,
-  SET_IF_ABSENT,
-  SET_IF_ABSENT_UNTIL,
-  SET_IF_VERSION,
-  SET_IF_VERSION_UNTIL,
-  SET_UNTIL,
+  setOperation,
   TOUCH,
 } from './map-operation.ts';
-import { checkTtl, type ExpiryOptions, ttlOf } from './map-options.ts';
-import { ReadableMap } from './readable-map.ts';
+import { checkTtl, type ExpiryOptions, type IndexName, ttlOf } from './map-options.ts';
+import { MapScanner } from './map-scanner.ts';
+import { MapView } from './map-view.ts';
 import { NEVER } from './versioned-entries.ts';
 
-export abstract class ReplicatedMap<K, V, I extends string = string> extends ReadableMap<K, V, I> {
+export abstract class ReplicatedMap<K, V, I extends string = string> extends MapView<K, V> {
+  /**
+   * @internal Returns the calls on the log that an adapter needs, since an adapter is given a map but no
+   * Tango. Static, so that it is not among the methods that applications see on a map.
+   */
+  static adapterLogOf<K, V>(map: ReplicatedMap<K, V>): AdapterLog {
+    return createAdapterLog(map.#binding);
+  }
+
   readonly #binding: ObjectBinding;
+  readonly #scanner = new MapScanner<K, V>({
+    entries: this.stored,
+    expiry: () => this.expiry,
+    indexes: () => this.indexed(),
+    read: (stored) => this.read(stored),
+  });
 
   /** @internal */
-  constructor(...parts: ConstructorParameters<typeof ReadableMap<K, V, I>>) {
+  constructor(...parts: ConstructorParameters<typeof MapView<K, V>>) {
     super(...parts);
     this.#binding = parts[0];
+  }
+
+  /**
+   * Linearizable, like every read; blocks only for an entry that its writer has not finished. Keys and
+   * values that are read are frozen. Those that contain something that cannot be frozen (a date, a map,
+   * bytes) are copied for each reader, as is whatever a codec returns.
+   */
+  get(key: K): V | undefined {
+    // The most frequent call: it makes few calls itself, so that they are inlined.
+    if (this.isPlain) {
+      this.ready(key);
+      if (this.expiry?.hides(key)) return undefined;
+      return shown(this.stored.get(key)) as V | undefined;
+    }
+    const own = this.keyOf(key);
+    this.ready(own);
+    if (this.expiry?.hides(own)) return undefined;
+    const kept = this.stored.get(own);
+    return kept === undefined ? undefined : this.read(kept);
+  }
+
+  /** As get() of each key, all at one moment. Throws ERR_INVALID_ARGUMENT unless `keys` is a collection. */
+  getMany(keys: Iterable<K>): (V | undefined)[] {
+    if (typeof keys !== 'object' || typeof keys?.[Symbol.iterator] !== 'function') {
+      throw invalid('keys', keys, 'an array or another collection');
+    }
+    return this.valuesOf(Array.from(keys, (key) => this.keyOf(key)));
+  }
+
+  /** Whether the key exists, whatever its value. Otherwise as get(). */
+  has(key: K): boolean {
+    const own = this.keyOf(key);
+    this.ready(own);
+    return !this.expiry?.hides(own) && this.stored.has(own);
+  }
+
+  /**
+   * For setIfVersion; undefined: the key is absent. If the transaction under way has set the key, this is
+   * Number.MAX_SAFE_INTEGER, which setIfVersion refuses.
+   */
+  versionOf(key: K): number | undefined {
+    const own = this.keyOf(key);
+    this.ready(own);
+    return this.expiry?.hides(own) ? undefined : this.stored.version(own);
+  }
+
+  /** The entry's deadline, comparable with Date.now(); undefined: it is absent, or never expires. */
+  expiresAt(key: K): number | undefined {
+    const own = this.keyOf(key);
+    this.ready(own);
+    const deadline = this.expiry?.hides(own) ? NEVER : this.stored.deadline(own);
+    return deadline === NEVER ? undefined : deadline;
+  }
+
+  /** How many keys there are, with those that are due and not yet deleted. Linearizable, as every read. */
+  get size(): number {
+    this.ready();
+    return this.stored.size;
+  }
+
+  /**
+   * The entries for which the function of `index`, one of the map's options, returned `value`, in the order
+   * of the map. Values are equal as keys are; undefined finds nothing. Conflicts with every change, since a
+   * change of a key does not know by which index values the key was found. Throws ERR_INVALID_ARGUMENT if
+   * there is no such index, or if its function threw (`cause`) for an existing entry, or returned something
+   * that cannot be a key.
+   */
+  find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
+    this.ready();
+    return this.#scanner.find(index, value);
+  }
+
+  /**
+   * The entries whose values in an index are within the bounds, in the order of those values, and once for
+   * each different one. As of one moment, like entries(). O(log n), then O(1) for each entry; the first range
+   * or count of an index puts it in order, in O(n log n). Conflicts and errors as find(); also
+   * ERR_INVALID_ARGUMENT for invalid options, and if the index has a value that a sorted map takes as no key.
+   */
+  range<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): RangeIterator<K, V> {
+    const range = checkRange('range', options);
+    this.ready();
+    return this.#scanner.range(range);
+  }
+
+  /** How many entries range() has, with those that are due and not yet deleted. O(log n). */
+  count<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): number {
+    const range = checkRange('count', options);
+    this.ready();
+    return this.#scanner.count(range);
+  }
+
+  /**
+   * The entries as of this call, whatever is changed or falls due afterwards. Each costs O(1) when it is
+   * asked for, and the iterator may be abandoned.
+   */
+  entries(): IterableIterator<[K, V]> {
+    this.ready();
+    return this.#scanner.entries();
+  }
+
+  /** As entries(). */
+  keys(): IterableIterator<K> {
+    this.ready();
+    return closable(this.#scanner.keys());
+  }
+
+  /** As entries(). */
+  values(): IterableIterator<V> {
+    this.ready();
+    return closable(this.#scanner.values());
+  }
+
+  /** Like Map.forEach, over entries(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
+  forEach(callback: (value: V, key: K, map: this) => void, thisArg?: unknown): void {
+    checkFunction('callback', callback);
+    for (const [key, value] of this.entries()) callback.call(thisArg, value, key, this);
+  }
+
+  /** As entries(). */
+  [Symbol.iterator](): IterableIterator<[K, V]> {
+    return this.entries();
   }
 
   /**
@@ -45,7 +185,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
   setSync(key: K, value: V, options?: ExpiryOptions): void {
     if (this.isPlain && options === undefined) return this.writeSync([SET, key, value], [key]);
     const own = this.keyOf(key);
-    this.writeSync(setting(own, this.#encoded(value), this.#deadlineOf('set', options)), [own]);
+    this.writeSync(setOperation(own, this.#encoded(value), this.#deadlineOf('set', options)), [
+      own,
+    ]);
   }
 
   /** Deletes the key; resolves to whether it existed. */
@@ -76,14 +218,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     const own = this.keyOf(key);
     const kept = this.#encoded(value);
     return this.promised(() =>
-      this.#changeIf(ifAbsent(own, kept, this.#deadlineOf('setIfAbsent', options))),
+      this.#changeIf(ifAbsentOperation(own, kept, this.#deadlineOf('setIfAbsent', options))),
     );
   }
 
   /** As setIfAbsent; blocks. */
   setIfAbsentSync(key: K, value: V, options?: ExpiryOptions): boolean {
     const deadline = this.#deadlineOf('setIfAbsent', options);
-    return this.#changeIfSync(ifAbsent(this.keyOf(key), this.#encoded(value), deadline));
+    return this.#changeIfSync(ifAbsentOperation(this.keyOf(key), this.#encoded(value), deadline));
   }
 
   /**
@@ -99,7 +241,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     const own = this.keyOf(key);
     const kept = this.#encoded(value);
     return this.promised(() =>
-      this.#changeIf(ifVersion(own, kept, version, this.#deadlineOf('setIfVersion', options))),
+      this.#changeIf(
+        ifVersionOperation(own, kept, version, this.#deadlineOf('setIfVersion', options)),
+      ),
     );
   }
 
@@ -111,7 +255,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     options?: ExpiryOptions,
   ): boolean {
     const deadline = this.#deadlineOf('setIfVersion', options);
-    return this.#changeIfSync(ifVersion(this.keyOf(key), this.#encoded(value), version, deadline));
+    return this.#changeIfSync(
+      ifVersionOperation(this.keyOf(key), this.#encoded(value), version, deadline),
+    );
   }
 
   /**
@@ -148,7 +294,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     if (Number.isNaN(deadline)) throw invalid('ttlMs', deadline, 'a number');
     const own = this.keyOf(key);
     this.watchDeadlines();
-    this.writeSync(setting(own, this.#encoded(value), deadline), [own]);
+    this.writeSync(setOperation(own, this.#encoded(value), deadline), [own]);
   }
 
   /**
@@ -157,10 +303,17 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const own = this.keyOf(key);
-    const added = this.change<boolean>(ifAbsent(own, this.#encoded(value), NEVER), [own]);
+    const added = this.change<boolean>(ifAbsentOperation(own, this.#encoded(value), NEVER), [own]);
     if (deadline === NEVER) return added;
     const [isNew] = await Promise.all([added, this.change([TOUCH, own, deadline], [own])]);
     return isNew;
+  }
+
+  /** getMany(), for keys as they are kept. */
+  protected valuesOf(keys: readonly K[]): (V | undefined)[] {
+    // For all keys BEFORE the first is looked up: each call may move the view.
+    for (const key of keys) this.ready(key);
+    return this.#scanner.getMany(keys);
   }
 
   /** The operation of clear(). A range that was ignored would delete everything. */
@@ -181,7 +334,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
 
   #set(key: K, kept: Kept, options: ExpiryOptions | undefined): Promise<void> {
     return this.promised(() =>
-      this.write(setting(key, kept, this.#deadlineOf('set', options)), [key]),
+      this.write(setOperation(key, kept, this.#deadlineOf('set', options)), [key]),
     );
   }
 
@@ -237,23 +390,4 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Rea
     else this.setUntilSync(key, value, deadline);
     return value;
   }
-}
-
-function setting<K>(key: K, value: Kept, deadline: number): Operation<K> {
-  return deadline === NEVER ? [SET, key, value] : [SET_UNTIL, key, value, deadline];
-}
-
-function ifAbsent<K>(key: K, value: Kept, deadline: number): Operation<K> {
-  if (deadline === NEVER) return [SET_IF_ABSENT, key, value];
-  return [SET_IF_ABSENT_UNTIL, key, value, deadline];
-}
-
-function ifVersion<K>(
-  key: K,
-  value: Kept,
-  version: number | undefined,
-  deadline: number,
-): Operation<K> {
-  if (deadline === NEVER) return [SET_IF_VERSION, key, value, version];
-  return [SET_IF_VERSION_UNTIL, key, value, version, deadline];
 }
