@@ -1,4 +1,4 @@
-/** Every program in the README and in docs/ does what the page says; `PAGE=pools` tests those of one page. */
+/** Runs the programs in the README and in docs/. `PAGE=pools` runs only the programs of matching pages. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -8,17 +8,22 @@ import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
 const { PAGE, SUITES } = process.env;
-/** Each program starts a process: `npm test` compiles the typed ones, and runs the README's first. */
+/**
+ * Each program needs a process, so `npm test` runs only the README's first program and compiles the
+ * TypeScript programs.
+ */
 const ALL_PAGES = IS_LONG || SUITES === '1' || PAGE !== undefined;
 
 const docs = suite('docs');
 
-docs('install the repository that package.json names', () => {
+docs('the install commands use the repository URL from package.json', () => {
   for (const { text, right } of installPages()) assert.fixture(text, right);
 });
 
 const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.md') && (ALL_PAGES || !name.includes('adapters')))
+  // api/api.test.ts runs the examples of the API reference.
+  .filter((name) => !/^reference.api/.test(name))
   .map((name) => `docs/${name}`);
 testPages(
   docs,

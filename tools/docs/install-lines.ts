@@ -1,16 +1,22 @@
-/** The lines of the documentation that install: `npm run repository` writes the one of package.json there. */
+/**
+ * Finds the install commands in the docs. `npm run repository` runs this file, which updates them with the
+ * repository URL from package.json.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findRoot } from '../tidy/source-tree.ts';
 
-/** From npm 12 on, packages come from git only if the flag says so; older ones ignore it. */
+/**
+ * Matches the URL in an install command. npm 12 needs the flag to install from git; older versions ignore
+ * it.
+ */
 const INSTALLS = /(?<=^npm install --allow-git=root )\S+/gm;
 
 interface Page {
   readonly path: string;
   readonly text: string;
-  /** The text with the repository of package.json. */
+  /** The text with the repository URL from package.json. */
   readonly right: string;
 }
 
@@ -20,7 +26,7 @@ export function installPages(): Page[] {
   return ['README.md', 'docs/start/install.md'].map((name) => {
     const path = join(root, name);
     const text = readFileSync(path, 'utf8');
-    if (text.search(INSTALLS) < 0) throw new Error(`a line that installs is missing: ${path}`);
+    if (text.search(INSTALLS) < 0) throw new Error(`the page has no install command: path=${path}`);
     return { path, text, right: text.replace(INSTALLS, repository.url) };
   });
 }

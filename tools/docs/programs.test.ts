@@ -24,7 +24,7 @@ import type { Tango } from 'tangolog';
 \`\`\`
 `;
 
-programs('are the fences of both languages, with their surroundings', () => {
+programs('are extracted from js and ts fences, with their hidden setup code', () => {
   const [first, second, ...others] = programsOf(PAGE);
   assert.equal(others, []);
   assert.is(first.name, 'line-6.mjs');
@@ -35,14 +35,14 @@ programs('are the fences of both languages, with their surroundings', () => {
   assert.is(second.text.trim(), PAGE.slice(PAGE.indexOf('// tasks.ts'), -4).trim());
 });
 
-programs('run by themselves unless another one loads them, or Node is too old', () => {
+programs('are not run if another program loads them or Node is too old', () => {
   const [late, tasks] = programsOf(PAGE);
   assert.equal(runnable([late, tasks]), [tasks]);
   const main = { ...tasks, name: 'main.ts', text: "new URL('./tasks.js', import.meta.url)" };
   assert.equal(runnable([tasks, main]), [main]);
 });
 
-programs('are joined by their first lines, and those of a peer get nothing of tangolog', () => {
+programs('are joined by their first line, and peer programs get no tangolog imports', () => {
   const fence = (marks: string, label: string, n: number): string =>
     `<!-- before(${n}); -->\n\`\`\`js ${marks}\n// ${label}\nconsole.log(${n}); // ${n}\n\`\`\`\n`;
   const page = [1, 3]
@@ -58,7 +58,7 @@ programs('are joined by their first lines, and those of a peer get nothing of ta
   assert.equal(runnable(all), [all[1]]);
 });
 
-programs('print what they claim, in whole lines and in order', () => {
+programs('must print their claims as whole lines, in order', () => {
   const output = 'one\n[ 2 ]\nhttp://127.0.0.1:80/\nlast\n';
   assert.is(unmetClaim(['[ 2 ]', 'http://…/', 'last'], output), undefined);
   assert.is(unmetClaim(['on'], output), 'on');
@@ -66,7 +66,7 @@ programs('print what they claim, in whole lines and in order', () => {
   assert.is(unmetClaim(['one', 'one'], output), 'one');
 });
 
-programs('reach no other machine', () => {
+programs('are rejected if they name another machine', () => {
   const [etcd, ...others] = [
     "open({ etcd: { endpoints: ['10.0.0.1:2379', 'db.example:2379'] } });",
     "fetch('https://example.org/');",

@@ -1,6 +1,6 @@
 /**
- * The programs of a page, as files that run. A fence of `js` or `ts` is a program, or a fragment that gets
- * its surroundings from an HTML comment right above it, which readers of the page do not see:
+ * Extracts runnable programs from a Markdown page. Every `js` or `ts` fence is a program. An HTML comment
+ * directly above a fence holds setup code, which readers of the page do not see:
  *
  *     <!-- const users = await tango.map('users'); -->
  *     ```js
@@ -8,32 +8,39 @@
  *     console.log(users.get(1));    // { city: 'Rome' }
  *     ```
  *
- * Where neither of the two imports tangolog, its names are there, and `tango` is an open log unless they
- * declare one. A comment behind a call of `console.log` claims its output, in which `…` stands for any text;
- * a line `// …` in the surroundings claims more. A first line such as `// tasks.mjs` names the file. If
- * another program of the page loads it, it runs there alone.
+ * If a program does not import tangolog, the main exports are imported for it. It also gets an open log
+ * named `tango`, unless it declares that variable.
  *
- * Marks behind the language: `endless` is a program that goes on for ever, as a feed does; `node-22.12` one
- * that needs that version; `peer` one that needs another store, and is run by bench/stores/guides.test.ts.
- * Fences that are marked `joined` and have the same first line are one program.
+ * A comment after a `console.log` call is a claim: a line that the program must print. In a claim, `…`
+ * matches any text. A `//` line in the setup code adds another claim.
+ *
+ * A first line such as `// tasks.mjs` names the program's file. A file that another program of the page
+ * loads is not run separately.
+ *
+ * These marks may follow the language of a fence:
+ *
+ *  - `endless`: the program never exits, like a server or a change feed.
+ *  - `node-22.12`: the program needs at least that version of Node.
+ *  - `peer`: the program needs another store. bench/stores/guides.test.ts runs it.
+ *  - `joined`: fences with this mark and the same first line form one program.
  */
 export interface Program {
-  /** Of the opening fence, from 1. */
+  /** The line number of the opening fence, counted from 1. */
   readonly line: number;
-  /** Of its file, such as `tasks.mjs`, `line-12.mjs` or `line-12.mts`. */
+  /** The file name, such as `tasks.mjs`, `line-12.mjs` or `line-12.mts`. */
   readonly name: string;
-  /** Each line has the number that it has on the page, so that errors point there. */
+  /** The source code, padded so that line numbers in errors match the page. */
   readonly text: string;
-  /** Lines that it prints, in this order, perhaps among others. */
+  /** The lines that the program must print, in this order. It may print other lines too. */
   readonly claims: readonly string[];
-  /** It is ended once it has printed what it claims. */
+  /** If true, the test kills the program once it has printed all its claims. */
   readonly isEndless: boolean;
-  /** Of Node, such as `22.12`. */
+  /** The oldest version of Node that runs the program, such as `22.12`. */
   readonly since: string;
   readonly needsPeer: boolean;
 }
 
-/** A line of the surroundings. */
+/** Matches a claim in the setup code. */
 const MORE_CLAIMS = /^ *\/\/ (.+)\n?/gm;
 const FENCE = /^(?:<!--((?:(?!-->)[\s\S])*)-->\n)?```(\S+)(.*)\n([\s\S]*?)^```$/gm;
 const FILE_NAME = /^\/\/ ([\w-]+\.[cm]?[jt]s)\n/;
@@ -41,7 +48,7 @@ const CLAIM = /\bconsole\.log\(.*\);? *\/\/ (.+)$/gm;
 
 export function programsOf(page: string): Program[] {
   const programs: Program[] = [];
-  /** The places in `programs` of those that are joined, by their first lines. */
+  /** Maps the first line of each `joined` program to its index in `programs`. */
   const begun = new Map<string, number>();
   for (const match of page.matchAll(FENCE)) {
     const [all, around = '', language, marks, body] = match;
@@ -81,7 +88,10 @@ export function programsOf(page: string): Program[] {
   return programs;
 }
 
-/** Those that no other program of the page loads, that need no peer, and that this version of Node runs. */
+/**
+ * Returns the programs that run on their own: no other program loads them, they need no peer, and this
+ * version of Node supports them.
+ */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.m?ts$/, '')}.`));
@@ -90,7 +100,7 @@ export function runnable(programs: readonly Program[]): Program[] {
   return programs.filter((program) => !isLoaded(program) && !isOld(program) && !program.needsPeer);
 }
 
-/** In one line. */
+/** Returns the imports and the setup code of a program, as a single line. */
 function surroundings(own: string, body: string): string {
   const written = `${own}\n${body}`;
   if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return own;
@@ -99,7 +109,7 @@ function surroundings(own: string, body: string): string {
   return `${names}${opens} ${own}`;
 }
 
-/** The first claim that the output does not have as a whole line, after those of the claims before it. */
+/** Returns the first claim that is missing from the output. Claims must match whole lines, in order. */
 export function unmetClaim(claims: readonly string[], output: string): string | undefined {
   const lines = output.split('\n');
   return claims.find((claim) => {
@@ -115,14 +125,15 @@ const ETCD_MEMBER = /'[\w.-]+:2379'/g;
 const ADDRESS = /\b\d+(?:\.\d+){3}\b|\b[a-z]+:\/\/[^/'"`\s]+|'[\w.-]+:\d+'/g;
 const LOOPBACK = /^(?:[a-z]+:\/\/|')?(?:127\.0\.0\.1|localhost)\b/;
 
-/** Whether a program names members of an etcd cluster. */
+/** Returns true if the program contains etcd endpoints. */
 export function needsEtcd({ text }: Program): boolean {
   return text.search(ETCD_MEMBER) >= 0;
 }
 
 /**
- * The program with `etcd` in place of the members that it names. Throws if an address of another machine is
- * left: examples name some, and a test must not ask them.
+ * Returns the program's text with its etcd endpoints replaced by `etcd`. Throws if the text still contains
+ * the address of another machine: addresses in the docs are placeholders, and tests must not connect to
+ * them.
  */
 export function onThisMachine({ text }: Program, etcd: string): string {
   const local = text.replace(ETCD_MEMBER, `'${etcd}'`);

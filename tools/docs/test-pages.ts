@@ -1,4 +1,4 @@
-/** A test for each program of some pages: it compiles, runs, and prints what it claims (programs.ts). */
+/** Tests that the programs of Markdown pages compile, run and print what they claim. See programs.ts. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,8 +26,12 @@ export const ROOT = findRoot(here);
 const require = createRequire(import.meta.url);
 
 /**
- * `paths` are those of the pages, relative to the root. `few` takes from all programs those that run.
- * `addFiles` may put more files into the folder of a page (its path without `.md`), to be imported.
+ * Adds a test to `tests` for each program of the given pages.
+ *
+ * @param paths The pages, relative to the root of the repository.
+ * @param few Selects the programs of a page that are run.
+ * @param addFiles Writes extra files for the programs to import. Inside `folder`, each page has a
+ *   subfolder: the page's path without `.md`.
  */
 export function testPages(
   tests: Test,
@@ -40,9 +44,9 @@ export function testPages(
     folder: path.replace(/\.md$/, ''),
     programs: programsOf(readFileSync(join(ROOT, path), 'utf8')),
   }));
-  /** Below the package, so that `import 'tangolog'` finds it. */
+  /** Holds the program files. It is inside the package, so that `import 'tangolog'` resolves. */
   const files = mkdtempSync(join(here, 'pages-'));
-  /** Where the programs run, and may leave files. */
+  /** Holds the working directories of the programs. */
   const scratch = mkdtempSync(join(tmpdir(), 'tangolog-docs-'));
   let etcd: EtcdCluster | undefined;
 
@@ -64,7 +68,7 @@ export function testPages(
   });
 
   const isTyped = pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts')));
-  if (isTyped) tests('have TypeScript that compiles', () => compile(files));
+  if (isTyped) tests('the TypeScript programs compile', () => compile(files));
   for (const { path, folder, programs } of pages) {
     for (const program of few(runnable(programs), path)) {
       tests(`${path}:${program.line}`, async () => {
@@ -100,7 +104,11 @@ async function run(folder: string, cwd: string, program: Program): Promise<void>
   try {
     const [code] = await within(20_000, 'the end of the program', once(child, 'close'));
     assert.is(code, isEndless ? null : 0, errors);
-    assert.is(unmetClaim(claims, output), undefined, `not in the output:\n${output}`);
+    assert.is(
+      unmetClaim(claims, output),
+      undefined,
+      `a claimed line is missing from the output:\n${output}`,
+    );
   } finally {
     child.kill('SIGKILL');
   }

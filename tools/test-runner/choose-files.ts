@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 
 /** They spend their time starting processes, threads and servers, however small their amounts are. */
 const SLOW = [
+  /\/tools\/docs\/api\/api\.test\./,
   /\/tools\/package\/[\w-]+\.test\./,
   /\/bench\/(?:experiments|papers|papers\/model|stores)\/[\w-]+\.test\./,
   /\/bench\/workloads\/(?:failover|log-workloads|objects|startup|views)\.test\./,
