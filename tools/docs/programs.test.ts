@@ -40,6 +40,7 @@ programs('are not run if another program loads them or Node is too old', () => {
   assert.equal(runnable([late, tasks]), [tasks]);
   const main = { ...tasks, name: 'main.ts', text: "new URL('./tasks.js', import.meta.url)" };
   assert.equal(runnable([tasks, main]), [main]);
+  assert.equal(runnable([{ ...tasks, name: 'tasks.js' }, main]), [main]);
 });
 
 programs('are joined by their first line, and peer programs get no tangolog imports', () => {

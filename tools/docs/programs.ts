@@ -94,7 +94,7 @@ export function programsOf(page: string): Program[] {
  */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
-    programs.some(({ text }) => text.includes(`'./${name.replace(/\.m?ts$/, '')}.`));
+    programs.some(({ text }) => text.includes(`'./${name.replace(/\.[cm]?[jt]s$/, '')}.`));
   const isOld = ({ since }: Program): boolean =>
     since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
   return programs.filter((program) => !isLoaded(program) && !isOld(program) && !program.needsPeer);
