@@ -1,83 +1,53 @@
 /**
- * Threads that do something round by round, and are timed together.
- *
- *   main thread ── order ──▶ thread 0, 1, …      each does what it says
- *               ◀── count ──                     of all of them, by the time until the last answer
+ * A group of threads that work in rounds. In each round, every thread executes one order, and the round is
+ * over when the last thread has answered. By default, an answer is a count of operations.
  */
-import { once } from 'node:events';
-import { type MessagePort, type TransferListItem, Worker } from 'node:worker_threads';
 import { type Rate, type Rounds, spreadOf } from './measure.ts';
+import { OrderThread } from './order-thread.ts';
 
-/** What a thread of an experiment has open. */
-export interface RoundClient<Order> extends AsyncDisposable {
-  /** Resolves to a count: of what, the order says. */
-  run(order: Order): number | Promise<number>;
-}
+export class RoundThreads<Order, Answer = number> implements AsyncDisposable {
+  readonly #threads: OrderThread<Order, Answer>[] = [];
+  /** True during a round, and after a round that failed. */
+  #isBusy = false;
 
-const CLOSE = 'close';
-
-export class RoundThreads<Order> implements AsyncDisposable {
-  readonly #workers: readonly Worker[];
-  readonly #exits: Promise<unknown>;
-
-  private constructor(workers: readonly Worker[]) {
-    this.#workers = workers;
-    const exitOf = (worker: Worker): Promise<void> =>
-      new Promise((resolve) => worker.once('exit', () => resolve()));
-    this.#exits = Promise.all(workers.map(exitOf));
-    // ask() rejects with it; between two rounds there is no call to reject.
-    for (const worker of workers) worker.on('error', () => {});
-  }
-
-  /** A thread for each of `data`, its workerData. Resolves once each of them has opened its client. */
-  static async start<Order>(
+  /**
+   * Starts one thread for each element of `data`, which becomes its `workerData`. The threads start in
+   * sequence, so the first thread can prepare state that the others use.
+   */
+  static async start<Order, Answer = number>(
     file: URL,
-    data: readonly unknown[],
-    transfer: readonly TransferListItem[] = [],
-  ): Promise<RoundThreads<Order>> {
-    const workers = data.map((workerData) => {
-      const isOurs = (item: TransferListItem): boolean =>
-        Object.values(workerData as object).includes(item);
-      return new Worker(file, { workerData, transferList: transfer.filter(isOurs) });
-    });
-    const threads = new RoundThreads<Order>(workers);
-    await threads.#answers(workers);
-    return threads;
+    data: readonly object[],
+  ): Promise<RoundThreads<Order, Answer>> {
+    const group = new RoundThreads<Order, Answer>();
+    try {
+      for (const one of data) group.#threads.push(await OrderThread.start(file, one));
+      return group;
+    } catch (error) {
+      await group.#killAll();
+      throw error;
+    }
   }
 
-  /** The first threads get an order each; resolves to their answers, rejects with the error of a thread. */
-  async ask(orders: readonly Order[]): Promise<number[]> {
-    const workers = this.#workers.slice(0, orders.length);
-    const answers = this.#answers(workers);
-    for (const [i, worker] of workers.entries()) worker.postMessage(orders[i]);
-    return await answers;
+  /** Sends `orders[i]` to thread i and resolves to the answers. Rejects with the first error of a thread. */
+  async ask(orders: readonly Order[]): Promise<Answer[]> {
+    this.#isBusy = true;
+    const answers = await Promise.all(orders.map((order, i) => this.#threads[i].run(order)));
+    this.#isBusy = false;
+    return answers;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const worker of this.#workers) worker.postMessage(CLOSE);
-    await this.#exits;
+    // After a failure, other threads may still be executing their orders and would not react to close().
+    if (this.#isBusy) await this.#killAll();
+    else await Promise.all(this.#threads.map((thread) => thread.close()));
   }
 
-  #answers(workers: readonly Worker[]): Promise<number[]> {
-    return Promise.all(workers.map(async (worker) => (await once(worker, 'message'))[0]));
+  async #killAll(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.kill()));
   }
 }
 
-/** The other side: opens a client, runs what each message says, and ends with its port. */
-export async function serveRounds<Order>(
-  port: MessagePort,
-  open: () => Promise<RoundClient<Order>>,
-): Promise<void> {
-  const client = await open();
-  port.on('message', async (order: Order | typeof CLOSE) => {
-    if (order !== CLOSE) return port.postMessage(await client.run(order));
-    await client[Symbol.asyncDispose]();
-    port.close();
-  });
-  port.postMessage(0);
-}
-
-/** Counts a second of all threads together. `afterEach` is called after each round, and not timed. */
+/** Measures the combined rate of all threads. `afterEach` runs after each round and is not timed. */
 export async function measureThreads<Order>(
   threads: RoundThreads<Order>,
   orders: readonly Order[],

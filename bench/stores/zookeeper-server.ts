@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { ZOOKEEPER_CLIENT } from '../experiments/namespaces/zookeeper-nodes.ts';
+import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 import { KeptServer } from './kept-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled, peersFolder } from './peer-packages.ts';

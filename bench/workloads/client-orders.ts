@@ -4,11 +4,10 @@ import type { Counts, RateShare } from './load.ts';
 import type { RecordPlan } from './load-record.ts';
 
 /** Its workerData. */
-export interface ClientData {
-  readonly task: ClientTask;
+export type ClientData = ClientTask & {
   readonly plan: RecordPlan;
   readonly record: SharedArrayBuffer;
-}
+};
 
 export interface LoadOrder {
   /** Of the load, on the clock of the process; absent: at once. */
@@ -21,9 +20,6 @@ export interface LoadOrder {
   /** Absent: as fast as it goes. */
   readonly share?: RateShare | undefined;
 }
-
-export const CLOSE = 'close';
-export type ClientOrder = LoadOrder | typeof CLOSE;
 
 /** The answer to an order, and the first message, when the client is ready. */
 export interface ClientAnswer {

@@ -1,142 +1,74 @@
-/**
- * The threads of the clients, as the main thread has them in hand. If one fails, run()
- * rejects; and in the end none of them is left.
- */
+/** The client threads of a trial, together with the records of their operations. */
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { MessagePort, Worker } from 'node:worker_threads';
-import {
-  CLOSE,
-  type ClientAnswer,
-  type ClientData,
-  type ClientOrder,
-  type LoadOrder,
-} from './client-orders.ts';
+import { OrderThread } from '../harness/order-thread.ts';
+import { RoundThreads } from '../harness/round-threads.ts';
+import type { ClientAnswer, ClientData, LoadOrder } from './client-orders.ts';
 import type { ClientTask } from './client-tasks.ts';
 import { LoadRecord, type LoadTotals, type RecordPlan } from './load-record.ts';
 
-const WORKER = new URL(
-  `./client-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const WORKER = new URL(`./client-worker${extname(import.meta.url)}`, import.meta.url);
 
-export class ClientThread {
-  readonly #worker: Worker;
-  readonly #record: LoadRecord;
-  readonly #exited: Promise<void>;
-  #answer: ((answer: ClientAnswer) => void) | undefined;
-  #fail: ((error: unknown) => void) | undefined;
-  #error: unknown;
+export type ClientThread = OrderThread<LoadOrder, ClientAnswer>;
 
-  private constructor(task: ClientTask, plan: RecordPlan) {
-    this.#record = new LoadRecord(plan);
-    const workerData: ClientData = { task, plan, record: this.#record.buffer };
-    const transferList = Object.values(task).filter((value) => value instanceof MessagePort);
-    this.#worker = new Worker(WORKER, { workerData, transferList });
-    this.#worker.on('message', (answer: ClientAnswer) => this.#answer?.(answer));
-    this.#worker.on('error', (error) => {
-      this.#error = error;
-    });
-    this.#exited = new Promise((resolve) => {
-      this.#worker.once('exit', () => {
-        this.#fail?.(this.#error ?? new Error('the thread of a client has ended'));
-        resolve();
-      });
-    });
-  }
-
-  /** Resolves once the client is ready; rejects if it cannot be opened. */
-  static async start(task: ClientTask, plan: RecordPlan): Promise<ClientThread> {
-    const thread = new ClientThread(task, plan);
-    await thread.#answered();
-    return thread;
-  }
-
-  /** Resolves once the load has ended; rejects if it fails, or if the thread ends before. */
-  run(order: LoadOrder): Promise<ClientAnswer> {
-    const answered = this.#answered();
-    this.#tell(order);
-    return answered;
-  }
-
-  /** What it has recorded since its last order, also if it was killed. */
-  addTo(totals: LoadTotals): void {
-    this.#record.addTo(totals);
-  }
-
-  async close(): Promise<void> {
-    this.#tell(CLOSE);
-    await this.#exited;
-    if (this.#error !== undefined) throw this.#error;
-  }
-
-  /** Ends it wherever it stands. */
-  async kill(): Promise<void> {
-    await this.#worker.terminate();
-    await this.#exited;
-  }
-
-  #tell(order: ClientOrder): void {
-    this.#worker.postMessage(order);
-  }
-
-  #answered(): Promise<ClientAnswer> {
-    return new Promise((resolve, reject) => {
-      this.#answer = resolve;
-      this.#fail = reject;
-    });
-  }
+/** Starts a single client, which records its operations in `record`. */
+export function startClient(
+  task: ClientTask,
+  plan: RecordPlan,
+  record = new LoadRecord(plan),
+): Promise<ClientThread> {
+  return OrderThread.start(WORKER, dataOf(task, plan, record));
 }
 
 export class ClientThreads implements AsyncDisposable {
-  readonly #threads: ClientThread[] = [];
-  readonly #joined: ClientThread[] = [];
+  readonly #group: RoundThreads<LoadOrder, ClientAnswer>;
   readonly #plan: RecordPlan;
-  #isLoading = false;
+  /** The records of the group's clients, followed by the records of the clients that joined later. */
+  readonly #records: LoadRecord[];
+  readonly #groupSize: number;
+  readonly #joined: ClientThread[] = [];
 
-  private constructor(plan: RecordPlan) {
+  private constructor(
+    group: RoundThreads<LoadOrder, ClientAnswer>,
+    plan: RecordPlan,
+    records: LoadRecord[],
+  ) {
+    this.#group = group;
     this.#plan = plan;
+    this.#records = records;
+    this.#groupSize = records.length;
   }
 
-  /** One after the other: the first one may prepare what all of them use. */
   static async start(tasks: readonly ClientTask[], plan: RecordPlan): Promise<ClientThreads> {
-    const threads = new ClientThreads(plan);
-    try {
-      for (const task of tasks) threads.#threads.push(await ClientThread.start(task, plan));
-      return threads;
-    } catch (error) {
-      await threads.#killAll();
-      throw error;
-    }
+    const records = tasks.map(() => new LoadRecord(plan));
+    const data = tasks.map((task, client) => dataOf(task, plan, records[client]));
+    return new ClientThreads(await RoundThreads.start(WORKER, data), plan, records);
   }
 
-  /** `orderOf` gives each its order; rejects as the first one that fails. */
-  async run(orderOf: (client: number) => LoadOrder): Promise<readonly ClientAnswer[]> {
-    this.#isLoading = true;
-    const answers = await Promise.all(this.#threads.map((thread, i) => thread.run(orderOf(i))));
-    this.#isLoading = false;
-    return answers;
+  /** Runs one load on every client of the group. Rejects with the first error of a client. */
+  run(orderOf: (client: number) => LoadOrder): Promise<readonly ClientAnswer[]> {
+    return this.#group.ask(Array.from({ length: this.#groupSize }, (_, client) => orderOf(client)));
   }
 
-  /** One more, which the caller gives its orders, and may kill: run() does not wait for it. */
+  /** Starts an extra client. The caller sends it orders and may kill it; `run()` does not wait for it. */
   async join(task: ClientTask): Promise<ClientThread> {
-    const thread = await ClientThread.start(task, this.#plan);
+    const record = new LoadRecord(this.#plan);
+    const thread = await startClient(task, this.#plan, record);
+    this.#records.push(record);
     this.#joined.push(thread);
     return thread;
   }
 
+  /** Adds what each client recorded during its last order, including clients that were killed. */
   addTo(totals: LoadTotals): void {
-    for (const thread of [...this.#threads, ...this.#joined]) thread.addTo(totals);
+    for (const record of this.#records) record.addTo(totals);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#joined.map((thread) => thread.kill()));
-    // Something has failed: who still makes a load would not listen.
-    if (this.#isLoading) await this.#killAll();
-    else await Promise.all(this.#threads.map((thread) => thread.close()));
+    await this.#group[Symbol.asyncDispose]();
   }
+}
 
-  async #killAll(): Promise<void> {
-    await Promise.all(this.#threads.map((thread) => thread.kill()));
-  }
+function dataOf(task: ClientTask, plan: RecordPlan, record: LoadRecord): ClientData {
+  return { ...task, plan, record: record.buffer };
 }

@@ -1,64 +1,37 @@
-/** The thread of a client: opens what its task names, and makes the load of each order. */
-import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+/** The entry file of a client thread. Opens the client for its task and runs one load per order. */
+import { workerData } from 'node:worker_threads';
 import { processMs } from '../../cli/run/silences.ts';
-import {
-  CLOSE,
-  type ClientAnswer,
-  type ClientData,
-  type ClientOrder,
-  type LoadOrder,
-} from './client-orders.ts';
+import { type OrderHandler, serveOrders } from '../harness/order-thread.ts';
+import type { ClientAnswer, ClientData, LoadOrder } from './client-orders.ts';
 import { openClient } from './client-tasks.ts';
-import { isBlocking, type LoadClient, type LoadPlan, paceOf, runLoad } from './load.ts';
+import { isBlocking, paceOf, runLoad } from './load.ts';
 import { LoadRecord } from './load-record.ts';
 import { ThreadTime } from './thread-time.ts';
 
-async function serve({ task, plan, record }: ClientData, port: MessagePort): Promise<void> {
+async function open(data: ClientData): Promise<OrderHandler<LoadOrder, ClientAnswer>> {
   const time = new ThreadTime();
-  const client = await openClient(task, time);
-  const load = new ClientLoad(client, new LoadRecord(plan, record), time);
-  port.on('message', async (order: ClientOrder) => {
-    if (order !== CLOSE) return port.postMessage(await load.run(order));
-    await client[Symbol.asyncDispose]();
-    port.close();
-  });
-  port.postMessage({ operations: 0, counts: {}, blocked: false } satisfies ClientAnswer);
-}
+  const client = await openClient(data, time);
+  const record = new LoadRecord(data.plan, data.record);
 
-class ClientLoad {
-  readonly #client: LoadClient;
-  readonly #record: LoadRecord;
-  readonly #time: ThreadTime;
-
-  constructor(client: LoadClient, record: LoadRecord, time: ThreadTime) {
-    this.#client = client;
-    this.#record = record;
-    this.#time = time;
-  }
-
-  async run(order: LoadOrder): Promise<ClientAnswer> {
-    const client = this.#client;
-    const time = this.#time;
+  async function run(order: LoadOrder): Promise<ClientAnswer> {
+    const { ms, window, share } = order;
+    // An order uses the process's clock, and the load uses this thread's clock.
     const offsetMs = processMs() - time.now();
     const startMs = order.startMs === undefined ? time.now() : order.startMs - offsetMs;
     const beginMs = order.beginMs === undefined ? startMs : order.beginMs - offsetMs;
-    this.#record.begin(startMs);
+    const pace = share && paceOf(share, beginMs, client.operationsPerCall);
+    record.begin(startMs);
     client.takeCounts?.();
     await time.wait(startMs, false);
-    await runLoad(client, this.#planOf(order, startMs, beginMs), this.#record, time);
+    await runLoad(client, { endMs: startMs + ms, window, pace }, record, time);
     return {
-      operations: this.#record.operations,
+      operations: record.operations,
       counts: client.takeCounts?.() ?? {},
-      blocked: isBlocking(client, order.window),
+      blocked: isBlocking(client, window),
     };
   }
 
-  #planOf({ ms, window, share }: LoadOrder, startMs: number, beginMs: number): LoadPlan {
-    const endMs = startMs + ms;
-    if (share === undefined) return { endMs, window };
-    return { endMs, window, pace: paceOf(share, beginMs, this.#client.operationsPerCall) };
-  }
+  return { run, [Symbol.asyncDispose]: () => client[Symbol.asyncDispose]() };
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) void serve(workerData as ClientData, parentPort);
+void serveOrders(() => open(workerData as ClientData));

@@ -6,7 +6,7 @@ import type { Distribution } from '../harness/random.ts';
 import { kindKnob, type ObjectKind } from '../stores/keyed-calls.ts';
 import { checkInstalled, openPlaces, type Store } from '../stores/open-places.ts';
 import type { Point, Trial } from '../sweep/trial.ts';
-import { ClientThread } from './client-threads.ts';
+import { type ClientThread, startClient } from './client-threads.ts';
 import type { ObjectPlace, ObjectTask } from './clients/object-client.ts';
 import * as knob from './knobs.ts';
 import { type Call, type Durability, numberOf, wordOf } from './knobs.ts';
@@ -190,7 +190,7 @@ class Writer implements AsyncDisposable {
   async start(warmUpMs = WRITER_WARM_UP_MS): Promise<void> {
     if (this.#perSecond === 0) return;
     const ms = this.#trial.seconds * 1000;
-    this.#thread = await ClientThread.start(this.#taskOf(), { ms, intervalMs: ms });
+    this.#thread = await startClient(this.#taskOf(), { ms, intervalMs: ms });
     await this.#thread.run({ ms: warmUpMs, window: 1 });
   }
 

@@ -1,8 +1,8 @@
 /** A replica of CORFU-SMR: proposes commands at a steady pace, and executes those of all. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { attach, type StreamCursor, type Tango, type TangoHandle } from '../../../index.ts';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;
@@ -106,11 +106,6 @@ class Replica {
   }
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
   const data = workerData as ReplicaData;
-  void serveRounds<ReplicaOrder>(
-    parentPort,
-    async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
+  void serveOrders<ReplicaOrder>(async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
   );
-}

@@ -1,8 +1,8 @@
 /** A client of CORFU-Store. */
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
 import { randomNumbers } from '../../harness/random.ts';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 import { type CallsPlan, callFor, callForSync } from '../../harness/timed-calls.ts';
 import { CorfuStore } from './corfu-store.ts';
 
@@ -49,7 +49,4 @@ async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<CorfuStoreOrder>(parentPort, () => open(workerData as CorfuStoreData));
-}
+  void serveOrders<CorfuStoreOrder>(() => open(workerData as CorfuStoreData));

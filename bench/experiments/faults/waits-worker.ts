@@ -1,7 +1,7 @@
 /** A thread of `waits` that works as each message says, and answers how long it waited at most. */
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 
 /** Both are in milliseconds; an endless order ends with its thread. */
 export interface WaitOrder {
@@ -87,9 +87,7 @@ function longestUntilSync(endMs: number, call: () => unknown): number {
   return longestMs;
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<WaitOrder>(parentPort, async () => {
+  void serveOrders<WaitOrder>(async () => {
     const tango = await attach(workerData as TangoHandle);
     const waiter = new Waiter(tango, await tango.map(ACCOUNTS));
     return {
@@ -97,4 +95,3 @@ if (parentPort !== null) {
       [Symbol.asyncDispose]: () => tango.close(),
     };
   });
-}

@@ -18,6 +18,7 @@ import { unitAloneOnItsThread, untilWhole } from '../../../cli/run/whole-log.ts'
 import { open, type Tango } from '../../../index.ts';
 import { type Experiment, noteTurns, type Report, type Result } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
+import { OrderThread } from '../../harness/order-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
 import type { Joined, JoiningData } from './joining-worker.ts';
 import { ACCOUNTS, type WaitOrder } from './waits-worker.ts';
@@ -192,7 +193,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
 /** A thread that moves money until it is ended, in the middle of whatever it does. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
-  #worker: Worker | undefined;
+  #thread: OrderThread<WaitOrder, number> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;
@@ -200,17 +201,14 @@ class BusyThread implements AsyncDisposable {
 
   /** Resolves once it has been told to work for `ms` milliseconds. */
   async begin(ms: number): Promise<void> {
-    if (this.#worker === undefined) {
-      this.#worker = new Worker(WORKER, { workerData: this.#tango.handle });
-      await once(this.#worker, 'message');
-    }
-    const order: WaitOrder = { by: 'transact', ms };
-    this.#worker.postMessage(order);
+    this.#thread ??= await OrderThread.start(WORKER, this.#tango.handle);
+    // The answer is not needed, and the order is rejected if the thread is killed.
+    this.#thread.run({ by: 'transact', ms }).catch(() => {});
   }
 
   async end(): Promise<void> {
-    await this.#worker?.terminate();
-    this.#worker = undefined;
+    await this.#thread?.kill();
+    this.#thread = undefined;
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -8,9 +8,9 @@ export type NodeCall = (typeof NODE_CALLS)[number] | 'move';
 export type NodeCalls = { readonly [C in NodeCall]?: (number: number) => unknown };
 
 /** Nodes that calls go through, one after the other. */
-export const NODES = 100;
+const NODES = 100;
 /** Of the node whose children are listed. */
-export const CHILDREN = 10;
+const CHILDREN = 10;
 /** Of each node. */
 export const DATA_BYTES = 100;
 export const WATCHED = '/watched';
@@ -22,6 +22,13 @@ export function nodeOf(number: number): string {
 
 export function childOf(parent: string, number: number): string {
   return `${parent}/child-${number}`;
+}
+
+/** Returns the paths of the nodes that exist before the first round, parents before their children. */
+export function initialPaths(): string[] {
+  const nodes = Array.from({ length: NODES }, (_, number) => nodeOf(number));
+  const children = Array.from({ length: CHILDREN }, (_, number) => childOf('/parent', number));
+  return ['/created', '/parent', WATCHED, ...nodes, ...children];
 }
 
 export interface NodeClient extends AsyncDisposable {

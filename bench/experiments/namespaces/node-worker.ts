@@ -1,11 +1,9 @@
 /** A thread that uses a namespace as each message says. */
-import { parentPort, workerData } from 'node:worker_threads';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { workerData } from 'node:worker_threads';
+import { serveOrders } from '../../harness/order-thread.ts';
 import { NodeLoad, type NodeOrder, type NodePlace, openNodes } from './node-places.ts';
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<NodeOrder>(parentPort, async () => {
+  void serveOrders<NodeOrder>(async () => {
     const place = workerData as NodePlace;
     const client = await openNodes(place);
     const load = new NodeLoad(client, place);
@@ -14,4 +12,3 @@ if (parentPort !== null) {
       [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
     };
   });
-}

@@ -2,10 +2,9 @@
 import { attach, type Tango, type TangoHandle, type TangoNamespace } from '../../../index.ts';
 import { callFor } from '../../harness/timed-calls.ts';
 import {
-  CHILDREN,
   childOf,
   DATA_BYTES,
-  NODES,
+  initialPaths,
   type NodeCalls,
   type NodeClient,
   nodeOf,
@@ -66,11 +65,7 @@ export class TangoNodes implements NodeClient {
   }
 
   async prepare(): Promise<void> {
-    const namespace = this.#namespace;
-    const paths = ['/created', '/parent', WATCHED];
-    for (let number = 0; number < NODES; number++) paths.push(nodeOf(number));
-    for (let number = 0; number < CHILDREN; number++) paths.push(childOf('/parent', number));
-    for (const path of paths) await namespace.create(path, DATA);
+    for (const path of initialPaths()) await this.#namespace.create(path, DATA);
     await this.#sides[this.#side].create(this.#moved, DATA);
   }
 

@@ -1,21 +1,17 @@
 /** A thread that has the page of a dashboard open for as long as each message says. */
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
-import { parentPort } from 'node:worker_threads';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 
 export interface ViewerOrder {
   readonly url: string;
   readonly ms: number;
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<ViewerOrder>(parentPort, async () => ({
+  void serveOrders<ViewerOrder>(async () => ({
     run: look,
     async [Symbol.asyncDispose]() {},
   }));
-}
 
 /** Resolves to how often it was shown the log. */
 async function look({ url, ms }: ViewerOrder): Promise<number> {

@@ -1,7 +1,7 @@
 /** A thread that opens an object of many elements from its checkpoint. */
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 import { type Kind, openObject, timed } from './elements.ts';
 
 export interface OpenerData {
@@ -30,7 +30,4 @@ async function open({ handle, kind, elements }: OpenerData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<OpenerOrder>(parentPort, () => open(workerData as OpenerData));
-}
+  void serveOrders<OpenerOrder>(() => open(workerData as OpenerData));

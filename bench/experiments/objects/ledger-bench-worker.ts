@@ -1,7 +1,7 @@
 /** A thread that writes a ledger, reads that of the first thread, or uses the bare log for the same. */
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle } from '../../../index.ts';
-import { serveRounds } from '../../harness/round-threads.ts';
+import { serveOrders } from '../../harness/order-thread.ts';
 import { type CallsPlan, callFor, callForSync } from '../../harness/timed-calls.ts';
 
 export interface LedgerClientData {
@@ -87,7 +87,4 @@ async function open({ handle, entryBytes, isBare }: LedgerClientData) {
   };
 }
 
-// Null in the main thread, which has no business here.
-if (parentPort !== null) {
-  void serveRounds<LedgerOrder>(parentPort, () => open(workerData as LedgerClientData));
-}
+  void serveOrders<LedgerOrder>(() => open(workerData as LedgerClientData));

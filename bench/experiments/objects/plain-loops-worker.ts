@@ -1,5 +1,6 @@
 /** Runs one loop over a thousand keys again and again, and posts its calls a second. */
 import { parentPort, workerData } from 'node:worker_threads';
+import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { openPairs } from '../../stores/pairs.ts';
 
 export interface LoopTask {
@@ -32,16 +33,8 @@ async function measure({ place, loop, ms }: LoopTask): Promise<number> {
       return last;
     },
   };
-  const rate = async (): Promise<number> => {
-    const startMs = performance.now();
-    let calls = 0;
-    for (; performance.now() - startMs < ms || calls === 0; calls += keys.length)
-      await loops[loop]();
-    return (1000 * calls) / (performance.now() - startMs);
-  };
   loops.setSync();
-  await rate();
-  return await rate();
+  return await warmLoopRate(ms, keys.length, loops[loop]);
 }
 
 void measure(workerData).then((rate) => parentPort!.postMessage(rate));

@@ -1,4 +1,5 @@
 /** Takes one measurement of the experiment `size`. Its argument and its output are JSON. */
+import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 
 export interface SizeStore {
@@ -143,18 +144,11 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
       store.transact(() => void store.setSync(key, (store.get(key) as number) + 1)),
   };
   const call = calls[task.loop];
-  const rate = async (): Promise<number> => {
-    const startMs = performance.now();
-    let count = 0;
-    for (; count === 0 || performance.now() - startMs < task.ms; count += keys.length) {
-      for (const key of keys) call(key);
-      await undefined;
-    }
-    return (1000 * count) / (performance.now() - startMs);
-  };
   for (const key of keys) calls.setSync(key);
-  await rate();
-  return { rate: await rate() };
+  const pass = (): void => {
+    for (const key of keys) call(key);
+  };
+  return { rate: await warmLoopRate(task.ms, keys.length, pass) };
 }
 
 async function measure(place: SizeStore, task: SizeTask): Promise<SizeFigures> {
