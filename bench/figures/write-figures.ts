@@ -1,92 +1,84 @@
 /**
- * Makes docs/reference/figures.md of its template, of new results, and of the figures that it has. A figure
- * in braces is a result of an experiment, by its name and by the parameters that tell it from others:
+ * Writes new results into the tables of docs/reference/figures.md.
  *
- *   {get [keys=1000]}         its value             {set [] p99}               one of its details
- *   {get [keys=1000/9000]}    two values            {get [keys=1000] @lmdb}    what a peer has
- *   {get [keys=1000] limit}   its limit             {get [keys=1000] ×lmdb}    so many times that
+ * The page is the only source. A table is followed by an HTML comment that names its experiments and has one
+ * line of patterns for each row of the table. A cell without a pattern is never changed.
+ *
+ *   | gets | 26.6 M/s | lmdb 1.15 M/s |
+ *
+ *   <!-- bench object-get
+ *   | | {get [keys=1000]} | lmdb {get [keys=1000] @lmdb} |
+ *   -->
+ *
+ * A placeholder in braces selects a result by its name and parameters:
+ *
+ *   {get [keys=1000]}         the value             {set [] p99}               one of the details
+ *   {get [keys=1000/9000]}    two values            {get [keys=1000] @lmdb}    the value of a peer
+ *   {get [keys=1000] limit}   the limit             {get [keys=1000] ×lmdb}    the ratio to a peer
  */
 import { humanise } from '../../cli/text/table.ts';
 import type { Result } from '../harness/experiment.ts';
 
 const FIGURE = /\{([^{}[\]]+?)(?: \[([^\]]*)\](?: ([^{}]+))?)?\}/g;
-const ABOUT = 'Measured on {date}';
-/** Of `26.6 M/s / 13.9 M/s`, the first unit, which the second figure has as well. */
+/** Matches the first unit in `26.6 M/s / 13.9 M/s`, which is dropped because the second unit is the same. */
 const SAME_UNIT = /([\d.]+) (\S+)(?= \/ [\d.]+ \2(?: |$|[,;]))/g;
-const LINE_MAX = 116;
+const COMMENT_START = '<!-- bench ';
+const COMMENT_END = '-->';
 
-/** What was measured on a day, written as 2026-12-24. */
-export interface Figures {
-  readonly results: readonly Result[];
-  readonly date: string;
-  /** The only section that gets them: other experiments have results of the same names. */
-  readonly heading?: string;
+/** A table that is followed by patterns. */
+interface MeasuredTable {
+  readonly heading: string;
+  readonly experiments: readonly string[];
+  /** The index of the table's first data row among the lines of the page. */
+  readonly firstRow: number;
+  /** The cell patterns of each row. */
+  readonly patterns: readonly (readonly string[])[];
 }
 
-/** What has no new result stays as it is on the page. */
-export function writeFigures(template: string, page: string, figures: Figures): string {
-  const old = sectionsOf(page);
-  const sections = sectionsOf(template);
-  const names = [...sections.keys()];
-  return names
-    .flatMap((name) => {
-      const own = (figures.heading ?? name) === name ? figures : { ...figures, results: [] };
-      return fillSection(sections.get(name) ?? [], old.get(name) ?? [], own);
-    })
-    .join('\n');
+/**
+ * Returns the page with `results` written into the section `heading`. Other sections are not changed, because
+ * different experiments use the same result names. A cell whose result is missing retains its old value.
+ */
+export function writeFigures(page: string, heading: string, results: readonly Result[]): string {
+  const lines = page.split('\n');
+  for (const table of tablesOf(lines).filter((one) => one.heading === heading)) {
+    for (const [row, patterns] of table.patterns.entries()) {
+      const index = table.firstRow + row;
+      const cells = cellsOf(lines[index]).map((old, i) => fill(patterns[i], results) || old);
+      lines[index] = `| ${cells.join(' | ')} |`;
+    }
+  }
+  return lines.join('\n');
 }
 
-/** The experiments that the tables of each section name, by its heading. */
-export function experimentsIn(template: string): Map<string, string[]> {
+/** Returns the experiments of each section that can be measured, by heading. */
+export function experimentsIn(page: string): Map<string, string[]> {
   const found = new Map<string, string[]>();
-  for (const [heading, lines] of sectionsOf(template)) {
-    const names = lines.flatMap((line) => {
-      const name = /^(?:\| [^|]+ \||Measured on \{date\} by) `([\w-]+)`/.exec(line)?.[1];
-      return name === undefined ? [] : [name];
-    });
-    if (names.length > 0) found.set(heading, [...new Set(names)]);
+  for (const { heading, experiments } of tablesOf(page.split('\n'))) {
+    found.set(heading, [...new Set([...(found.get(heading) ?? []), ...experiments])]);
   }
   return found;
 }
 
-function sectionsOf(text: string): Map<string, string[]> {
-  const sections = new Map<string, string[]>();
-  let lines: string[] = [];
-  for (const line of text.split('\n')) {
-    const heading = /^#+ (.*)/.exec(line)?.[1];
-    if (heading !== undefined) sections.set(heading, (lines = []));
-    lines.push(line);
+/** Throws if the patterns do not have the same rows and columns as the table above them. */
+function tablesOf(lines: readonly string[]): MeasuredTable[] {
+  const tables: MeasuredTable[] = [];
+  let heading = '';
+  let firstRow = 0;
+  for (const [index, line] of lines.entries()) {
+    heading = /^#+ (.*)/.exec(line)?.[1] ?? heading;
+    if (line.startsWith('| ---')) firstRow = index + 1;
+    if (!line.startsWith(COMMENT_START)) continue;
+    const patterns = lines.slice(index + 1, lines.indexOf(COMMENT_END, index)).map(cellsOf);
+    const rows = lines.slice(firstRow, index - 1).map(cellsOf);
+    const shapeOf = (table: string[][]): string => table.map((cells) => cells.length).join();
+    if (shapeOf(patterns) !== shapeOf(rows)) {
+      throw new Error(`the patterns do not match the cells of their table: section=${heading}`);
+    }
+    const experiments = line.slice(COMMENT_START.length).split(' ');
+    tables.push({ heading, experiments, firstRow, patterns });
   }
-  return sections;
-}
-
-function fillSection(
-  template: readonly string[],
-  old: readonly string[],
-  { results, date }: Figures,
-): string[] {
-  let hasNew = false;
-  const filled = template.map((line) => {
-    if (!line.startsWith('| ') || !line.includes('{')) return line;
-    const [what, ...cells] = cellsOf(line);
-    const texts = cells.map((cell) => fill(cell, results));
-    // A remark of another day may follow the name of a row.
-    const row = old.find(
-      (one) => one.startsWith(`| ${what} |`) || one.startsWith(`| ${what}; on 2`),
-    );
-    const isNew = texts.some((text, i) => text !== undefined && text !== cells[i]);
-    if (!isNew && row !== undefined) return row;
-    hasNew ||= isNew;
-    const before = row === undefined ? [] : cellsOf(row).slice(1);
-    return `| ${[what, ...texts.map((text, i) => text ?? before[i] ?? '–')].join(' | ')} |`;
-  });
-  const about = filled.findIndex((line) => line.startsWith(ABOUT));
-  if (about < 0) return filled;
-  const first = old.findIndex((line) => line.startsWith('Measured on '));
-  const text = fill(filled[about].replace('{date}', date), results);
-  const paragraph =
-    hasNew && text !== undefined ? wrap(text) : old.slice(first, old.indexOf('', first));
-  return filled.toSpliced(about, 1, ...paragraph);
+  return tables;
 }
 
 function cellsOf(row: string): string[] {
@@ -96,18 +88,18 @@ function cellsOf(row: string): string[] {
     .map((cell) => cell.trim());
 }
 
-/** Undefined if a figure is missing, as that of a peer that is not installed. */
-function fill(template: string, results: readonly Result[]): string | undefined {
-  let isWhole = true;
-  const text = template.replace(FIGURE, (_found, name, parameters = '', selector = '') => {
+/** Returns undefined if a result is missing, for example because a peer is not installed. */
+function fill(pattern: string, results: readonly Result[]): string | undefined {
+  let isComplete = true;
+  const text = pattern.replace(FIGURE, (_found, name, parameters = '', selector = '') => {
     const shown = alternativesOf(parameters).map((one) => show(results, name, one, selector));
-    if (shown.includes(undefined)) isWhole = false;
+    if (shown.includes(undefined)) isComplete = false;
     return shown.join(' / ');
   });
-  return isWhole ? text.replace(SAME_UNIT, '$1') : undefined;
+  return isComplete ? text.replace(SAME_UNIT, '$1') : undefined;
 }
 
-/** `keys=1/9 link=direct` is `keys=1 link=direct` and `keys=9 link=direct`. */
+/** Expands `keys=1/9 link=direct` to `keys=1 link=direct` and `keys=9 link=direct`. */
 function alternativesOf(parameters: string): string[] {
   const values = /=([^ ]*\/[^ ]*)/.exec(parameters)?.[1];
   if (values === undefined) return [parameters];
@@ -138,14 +130,3 @@ function show(
   return figure === undefined ? undefined : humanise(figure, unit);
 }
 
-function wrap(text: string): string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of text.split(' ')) {
-    if (line.length + word.length >= LINE_MAX) {
-      lines.push(line);
-      line = word;
-    } else line = line === '' ? word : `${line} ${word}`;
-  }
-  return [...lines, line];
-}
