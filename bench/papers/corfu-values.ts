@@ -34,12 +34,12 @@ const latency: readonly PaperSeries[] = [
 
 const throughput: readonly PaperSeries[] = [
   readOff(
-    { ...of('C3', 'read', 'units', 'rate_per_s'), knobs: { workload: 'read' } },
+    of('C3', 'read', 'units', 'rate_per_s'),
     UNITS,
     [42_000, 100_000, 150_000, 207_000, 250_000, 318_000, 374_000, 404_000],
   ),
   readOff(
-    { ...of('C3', 'append', 'units', 'rate_per_s'), knobs: { workload: 'append' } },
+    of('C3', 'append', 'units', 'rate_per_s'),
     UNITS,
     [20_000, 38_000, 60_000, 90_000, 110_000, 133_000, 172_000, 176_000],
   ),
@@ -64,42 +64,35 @@ const reconfiguration: readonly PaperSeries[] = [
   readOff(of('C5', 'seal', 'units', 'latency_p50_us'), [32], [5_000]),
   readOff(of('C5', 'seal and layout store', 'units', 'latency_p50_us'), [32], [30_000]),
   readOff(
-    { ...of('C6', 'seal', 'units', 'latency_us'), knobs: { link: 'mailbox' } },
+    of('C6', 'seal', 'units', 'latency_us'),
     UNITS,
     [2700, 3000, 3250, 3700, 4150, 4300, 4800, 5200],
   ),
 ];
 
-/** With the result of our store that is the same. */
-const ofStore = (experiment: string, series: string, result: string): SeriesOf => ({
-  ...of(experiment, series, 'keys', 'rate_per_s'),
-  knobs: { result, threads: 2 },
-});
+const ofStore = (experiment: string, series: string): SeriesOf => of(experiment, series, 'keys', 'rate_per_s');
 
 const applications: readonly PaperSeries[] = [
   readOff(
-    ofStore('C7', 'multi-get', 'multi-get'),
+    ofStore('C7', 'multi-get'),
     KEYS,
     [416_000, 208_000, 139_000, 104_000, 84_000, 70_000, 60_000, 52_000],
   ),
-  readOff(ofStore('C7', 'reads of the log', 'multi-get, reads'), [1, 8], [415_000, 415_000]),
+  readOff(ofStore('C7', 'reads of the log'), [1, 8], [415_000, 415_000]),
   readOff(
-    ofStore('C8', 'multi-put', 'multi-put'),
+    ofStore('C8', 'multi-put'),
     KEYS,
     [54_000, 48_000, 42_000, 37_500, 32_000, 28_000, 24_000, 22_000],
   ),
   readOff(
-    ofStore('C8', 'appends to the log', 'multi-put, appends'),
+    ofStore('C8', 'appends to the log'),
     KEYS,
     [108_000, 144_000, 168_000, 188_000, 193_000, 196_000, 195_000, 196_000],
   ),
   readOff(of('C8', 'multi-put, limit of the map', 'keys', 'rate_per_s'), [1], [50_000]),
   stated(of('C8', 'multi-put, limit of the log', 'keys', 'rate_per_s'), [5], [30_000]),
   stated(
-    {
-      ...of('C9', 'commands, 7K from each replica', 'replicas', 'rate_per_s'),
-      knobs: { commandsPerSecond: 7000 },
-    },
+    of('C9', 'commands, 7K from each replica', 'replicas', 'rate_per_s'),
     [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
     [7_000, 14_000, 21_000, 28_000, 35_000, 42_000, 49_000, 56_000, 63_000, 70_000],
   ),

@@ -1,5 +1,4 @@
 /** The shape of what a paper measured: a curve, or a single figure of its text. */
-import type { KnobValue } from '../sweep/trial.ts';
 
 export interface PaperSeries {
   /** `T5`. */
@@ -13,8 +12,6 @@ export interface PaperSeries {
   readonly x: string;
   readonly y: string;
   readonly setup: string;
-  /** Knobs that our curve of the same has, `workload` among them, where a sweep has several curves. */
-  readonly knobs?: Readonly<Record<string, KnobValue>>;
   /** Read off a plot, and so as exact as a ruler; otherwise the text of the paper has it. */
   readonly isReadOff: boolean;
   /** In the order of x. Points of the same x are the ends of a range, or a sudden change. */

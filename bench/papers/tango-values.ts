@@ -29,10 +29,7 @@ const sequencer: readonly PaperSeries[] = [
 /** A curve of windows: each point has twice as many operations under way as the one before. */
 const window = (series: string): SeriesOf => of('T2', series, 'rate_per_s', 'latency_us');
 /** The same points once more: latency times rate says which window each of them has. */
-const byWindow = (series: string, writeRatio: number): SeriesOf => ({
-  ...of('T2', series, 'window', 'rate_per_s'),
-  knobs: { writeRatio },
-});
+const byWindow = (series: string): SeriesOf => of('T2', series, 'window', 'rate_per_s');
 const WINDOWS = [8, 16, 32, 64, 128, 256];
 
 /** One register: a view of its own, two views, and many. */
@@ -53,10 +50,10 @@ const register: readonly PaperSeries[] = [
     [1100, 1450, 1600, 1800, 2200, 3300],
   ),
   readOff(window('90 % writes'), thousands([48, 49]), [2650, 5200]),
-  readOff(byWindow('rate, no writes', 0), WINDOWS, thousands([20, 42, 71, 101, 135, 167])),
-  readOff(byWindow('rate, 10 % writes', 0.1), WINDOWS, thousands([8, 13, 27, 47, 74, 111])),
-  readOff(byWindow('rate, 50 % writes', 0.5), WINDOWS, thousands([7, 11, 20, 36, 58, 78])),
-  readOff(byWindow('rate, 90 % writes', 0.9), [128, 256], thousands([48, 49])),
+  readOff(byWindow('rate, no writes'), WINDOWS, thousands([20, 42, 71, 101, 135, 167])),
+  readOff(byWindow('rate, 10 % writes'), WINDOWS, thousands([8, 13, 27, 47, 74, 111])),
+  readOff(byWindow('rate, 50 % writes'), WINDOWS, thousands([7, 11, 20, 36, 58, 78])),
+  readOff(byWindow('rate, 90 % writes'), [128, 256], thousands([48, 49])),
   readOff(of('T2', 'writes only, knee', 'write_ratio', 'rate_per_s'), [1], [47_000]),
   stated(window('reads, less than'), [135_000], [1_000]),
   stated(window('writes, less than'), [38_000], [2_000]),
@@ -84,11 +81,6 @@ const register: readonly PaperSeries[] = [
 ];
 
 const goodput = (series: string): SeriesOf => of('T5', series, 'keys', 'rate_per_s');
-/** Up to 10,000 keys the curves of 2 to 8 nodes are one. */
-const goodputOf = (distribution: string): SeriesOf => ({
-  ...goodput(distribution),
-  knobs: { distribution, clients: 2 },
-});
 const MANY_KEYS = [100_000, 1_000_000, 10_000_000];
 
 /** A map that every node has whole: transactions of 3 reads and 3 other writes. */
@@ -98,12 +90,13 @@ const replicated: readonly PaperSeries[] = [
     [2, 3, 4, 5, 6, 7, 8],
     thousands([18, 23, 25, 26, 26, 28, 28]),
   ),
-  readOff(goodputOf('zipf'), [10, 100, 1_000, 10_000, 10_000], thousands([1, 4.5, 11.5, 15, 16])),
+  // Up to 10,000 keys, the curves for 2 to 8 nodes coincide.
+  readOff(goodput('zipf'), [10, 100, 1_000, 10_000, 10_000], thousands([1, 4.5, 11.5, 15, 16])),
   readOff(goodput('zipf, 2 nodes'), MANY_KEYS, thousands([13.5, 13.5, 13.5])),
   readOff(goodput('zipf, 3 nodes'), MANY_KEYS, thousands([15.5, 15.5, 15.5])),
   readOff(goodput('zipf, 8 nodes'), MANY_KEYS, thousands([17, 17, 17])),
   readOff(goodput('uniform, less than'), [10], [1_000]),
-  readOff(goodputOf('uniform'), [100, 1_000, 10_000, 10_000], thousands([4, 14, 21, 23])),
+  readOff(goodput('uniform'), [100, 1_000, 10_000, 10_000], thousands([4, 14, 21, 23])),
   stated(of('T5', 'uniform, of throughput', 'keys', 'goodput_percent'), [10_000], [99]),
   stated(of('T5', 'zipf, of throughput', 'keys', 'goodput_percent'), [10_000], [70]),
   stated(of('T5', '2 nodes, 100K keys', 'clients', 'latency_us'), [2], [6_500]),

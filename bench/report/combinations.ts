@@ -12,7 +12,7 @@ import {
   type Points,
 } from './measured-run.ts';
 import type { Curve, Filter } from './plot.ts';
-import { capital, describeKnob, listWords, showKnob, wordsOf } from './words.ts';
+import { capital, describeKnob, showKnob, wordsOf } from './words.ts';
 
 /** Of more curves than these, or of more than there are colours, the reader chooses. */
 const CURVES_MAX = 12;
@@ -127,19 +127,6 @@ function order(a: MeasuredPoint, b: MeasuredPoint, knobs: readonly Knob[]): numb
 /** `window of 16`: without an article, which a legend does not need. */
 function nameValue(name: string, value: KnobValue | undefined): string {
   return describeKnob(name, value).replace(/^(?:an?|the) /, '');
-}
-
-/** `With 2 clients and a window of 256, `; empty if no knob varies. What is measured the sentence names. */
-export function withKnobs({ point }: MeasuredPoint, knobs: readonly Knob[]): string {
-  const values = knobs
-    .filter(({ name }) => name !== 'workload')
-    .map(({ name }) => describeKnob(name, knobValue(point, name)));
-  return values.length === 0 ? '' : `With ${listWords(values)}, `;
-}
-
-/** Begins a sentence: the knobs, if any, and then the rest. */
-export function sentence(start: string, rest: string): string {
-  return start === '' ? capital(rest) : start + rest;
 }
 
 const LOAD_KNOBS = ['window', 'clients'];

@@ -23,7 +23,7 @@ export function pointsOfResults(
       const isTime = unit === 'ns';
       const median = isTime ? value / 1000 : value;
       const [min, max] = isTime ? [median, median] : [details.min ?? value, details.max ?? value];
-      const figures = { [y]: { median, min, max, values: [] } };
+      const figures = { [y]: { median, min, max } };
       return { point: { workload, knobs }, trials: [], figures };
     });
   if (points.length === 0) return undefined;

@@ -1,8 +1,7 @@
-/** The parts of a report that decide what may be said, each by itself. */
+/** Unit tests of the calculations and formats behind a report. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { spreadOf } from '../harness/measure.ts';
-import { compareSpreads, type MeasuredRun, measureRun, type Spread } from './measured-run.ts';
+import { type MeasuredRun, measureRun } from './measured-run.ts';
 import { labelAt, placeOn, ticksAcross, ticksBetween, ticksUp } from './page/axes.ts';
 import { showValue } from './page/numbers.ts';
 import { parsePercentiles, valueAt } from './percentile-table.ts';
@@ -13,17 +12,7 @@ import { silencesOf } from './timeline-figure.ts';
 
 const figures = suite('figures of a report');
 
-figures('names a difference where `tangolog compare` does', () => {
-  const spread = (...values: number[]): Spread => ({ ...spreadOf(values), values });
-  const [low, high] = [spread(100, 101, 102, 103, 104), spread(104, 105, 106, 107, 108)];
-  assert.is(compareSpreads(high, low), 1, 'though they touch');
-  assert.is(compareSpreads(low, high), -1);
-  assert.is(compareSpreads(spread(90, 101, 112), spread(95, 107, 113)), 0);
-  assert.is(compareSpreads(spread(9, 9), spread(1, 1)), 0, 'too few');
-  assert.is(compareSpreads(spread(9, 9.1, 9.2), spread(0, 0, 0)), 1, 'more than nothing');
-});
-
-figures('reads percentiles as far as ten values are beyond', () => {
+figures('reads a percentile only if at least ten values lie above it', () => {
   const { histograms } = makeUpRun(shapes.single);
   const [text] = [...histograms.values()];
   const table = parsePercentiles(text);
@@ -36,7 +25,7 @@ figures('reads percentiles as far as ten values are beyond', () => {
   assert.is(parsePercentiles('nothing\n#[Mean = 1]\n'), undefined);
 });
 
-figures('finds the longest silence after an event and before the next', () => {
+figures('finds the longest outage between one event and the next', () => {
   const operations = [5, 0, 5, 0, 0, 5, 0, 0, 0, 5, 5];
   const events = new Map([
     [3, 'a'],
@@ -64,18 +53,18 @@ figures('labels axes with round values', () => {
   assert.equal(labels(linear, 0, 1.6e6, 300), ['0', '500\u00a0K/s', '1\u00a0M/s', '1.5\u00a0M/s']);
   const log: Axis = { label: '', unit: 'us', scale: 'log' };
   assert.equal(labels(log, 0.9, 3.1, 200), ['10\u00a0µs', '100\u00a0µs', '1\u00a0ms']);
-  // As high as a plot on paper is.
+  // 174 pixels is the height of a printed plot.
   const onPaper = ticksUp(log, 0.9, 4.6, 174).map((place) => labelAt(log, place));
   assert.equal(onPaper, ['10\u00a0µs', '100\u00a0µs', '1\u00a0ms', '10\u00a0ms']);
   const keys: Axis = { label: '', unit: '', scale: 'log', ticks: [10, 100, 1e3, 1e4, 1e5, 1e6] };
   const narrow = ticksAcross(keys, 0.8, 6.2, 300).map((place) => labelAt(keys, place));
-  assert.equal(narrow, ['10', '1,000', '100,000'], 'they do not lie on each other');
+  assert.equal(narrow, ['10', '1,000', '100,000'], 'labels do not overlap');
   const nines: Axis = { label: '', unit: 'percent', scale: 'percentile' };
   assert.ok(Math.abs(placeOn(nines, 99) - 2) < 1e-9);
   assert.equal(labels(nines, 0, 3, 300), ['0 %', '90 %', '99 %', '99.9 %']);
 });
 
-figures('shows figures with three digits', () => {
+figures('formats values with three significant digits', () => {
   assert.equal(
     [
       showValue(1_934_000, 'per_s'),
@@ -93,7 +82,7 @@ function measured(): MeasuredRun {
   return measureRun('', makeUpRun({ workload: 'append', knobs, repeats: 4, paper: 'T0' }).file);
 }
 
-figures('makes a table that spreadsheets read', () => {
+figures('writes the points as valid CSV', () => {
   const lines = pointsCsv(measured()).split('\r\n');
   assert.match(lines[0], /^workload,clients,store,repeats,rate_per_s_median,rate_per_s_min,/);
   assert.match(lines[1], /^append,1,"a,""b""",4,\d+/);

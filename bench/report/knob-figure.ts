@@ -1,25 +1,9 @@
 /** How a figure goes with each knob: the rate by clients, by window, by link. */
-import {
-  type Combination,
-  combine,
-  filtersOf,
-  mainKnob,
-  sentence,
-  withKnobs,
-} from './combinations.ts';
-import { matchedFindings } from './knob-comparison.ts';
-import { latenciesOf, scaleFor, showRate } from './load-figure.ts';
-import {
-  type Knob,
-  knobValue,
-  type MeasuredPoint,
-  type MeasuredRun,
-  reachesRate,
-} from './measured-run.ts';
-import { showValue } from './page/numbers.ts';
+import { type Combination, combine, filtersOf, mainKnob } from './combinations.ts';
+import { latenciesOf, scaleFor } from './load-figure.ts';
+import { highest, type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
-import { highest, type Trend, trendOf } from './trend.ts';
-import { capital, describeFigure, describeKnob, operationsIn, times, wordsOf } from './words.ts';
+import { capital, describeFigure, operationsIn, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
 /** Of a workload in which something is killed. */
@@ -55,11 +39,11 @@ function mainFigure(run: MeasuredRun): string | undefined {
 
 function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
   const curves = curvesOf(combine(run, knob), figure, (point) => placeOf(point, knob));
-  const reached = run.points.filter((point) => reachesRate(run, point)).length;
   const guide = figure === RATE && knob.name === 'clients' ? linearGrowth(curves) : [];
   const { label, unit } = describeFigure(figure);
   const heights = curves.flatMap(({ line }) => line.map(({ y }) => y));
   const what = figure === RATE ? operationsIn(run.points) : label;
+  const points = run.file.repeats === 1 ? 'Each point was measured once.' : 'Points are medians, and bars span the minimum and maximum of the repeats.';
   return {
     name: wordsOf(knob.name),
     panels: [
@@ -70,16 +54,7 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
       },
     ],
     ...filtersOf(run, knob, highest(run.points, RATE)),
-    findings: knobFindings(run, figure, knob),
-    key: `${
-      run.file.repeats === 1
-        ? 'Each point was measured once.'
-        : 'Points are medians, bars go from the least to the most of the repeats.'
-    }${guide.length > 0 ? ' Linear growth is drawn from the curve that starts highest.' : ''}${
-      reached === 0 || reached === run.points.length
-        ? ''
-        : ' Compared are only points that reached the rate.'
-    }`,
+    key: guide.length > 0 ? `${points} The line of linear growth starts at the highest curve.` : points,
   };
 }
 
@@ -127,55 +102,3 @@ function linearGrowth(curves: readonly Curve[]): Curve[] {
   return [{ name: 'linear growth', colour: -1, style: 'dotted', line, isGuide: true }];
 }
 
-function knobFindings(all: MeasuredRun, figure: string, knob: Knob): string[] {
-  // Where the rate was not reached, the latency only tells how long the load lasted.
-  const run = { ...all, points: all.points.filter((point) => reachesRate(all, point)) };
-  if (run.points.length === 0) {
-    return ['No point reached the rate: the latency tells how long the load lasted, and no more.'];
-  }
-  const best = highest(run.points, figure);
-  const curves = combine(run, knob);
-  const curve = curves.find(({ points }) => best && points.includes(best));
-  const trend = knob.isNumeric && curve ? trendOf(curve.points, figure) : undefined;
-  const others = run.varying.filter((one) => one !== knob);
-  const isFlat = trend && trend.knee === trend.start && !trend.falls;
-  // That a single curve of several is flat is part of what the comparison says.
-  const isOwn = trend && (curves.length === 1 || (figure === RATE && !isFlat));
-  const own = isOwn
-    ? [sentence(withKnobs(trend.start, others), describeTrend(trend, figure, knob))]
-    : [];
-  const findings = [...own, ...matchedFindings(run, figure, knob, own.length > 0)];
-  if (findings.length > 0 || !best) return findings;
-  const { phrase } = describeFigure(figure);
-  const most = `the highest ${phrase} is ${showFigure(best, figure)}`;
-  return [sentence(withKnobs(best, run.varying), `${most}; there are too few repeats to compare.`)];
-}
-
-function showFigure({ point, figures }: MeasuredPoint, figure: string): string {
-  const { median } = figures[figure];
-  return figure === RATE
-    ? showRate(median, point.workload)
-    : showValue(median, describeFigure(figure).unit);
-}
-
-function describeTrend({ start, knee, end, falls }: Trend, figure: string, knob: Knob): string {
-  const at = ({ point }: MeasuredPoint) => describeKnob(knob.name, knobValue(point, knob.name));
-  const show = (point: MeasuredPoint) => `${showFigure(point, figure)} with ${at(point)}`;
-  const what = `the ${describeFigure(figure).phrase}`;
-  if (knee === start) {
-    const ends = `${showFigure(start, figure)} and ${showFigure(end, figure)}`;
-    return falls
-      ? `${what} falls from ${show(start)} to ${show(end)}.`
-      : `no difference in ${what} is seen between ${at(start)} and ${at(end)}: ${ends}.`;
-  }
-  const growth = knee.figures[figure].median / start.figures[figure].median;
-  const clients =
-    Number(knobValue(knee.point, knob.name)) / Number(knobValue(start.point, knob.name));
-  const linear =
-    figure === RATE && knob.name === 'clients'
-      ? `, ${times(growth)} as much with ${times(clients)} the clients`
-      : '';
-  const rise = `${what} grows from ${show(start)} to ${show(knee)}${linear}`;
-  if (knee === end) return `${rise}.`;
-  return falls ? `${rise}, and falls to ${show(end)}.` : `${rise}; no gain is seen beyond.`;
-}

@@ -1,5 +1,4 @@
 /** A run with the repeats of each point together, and what can be said of their spread. */
-import { REPEATS_MIN, ratioOf } from '../compare/ratio.ts';
 import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
@@ -28,8 +27,6 @@ export interface Spread {
   readonly median: number;
   readonly min: number;
   readonly max: number;
-  /** All of them. */
-  readonly values: readonly number[];
 }
 
 export interface Knob {
@@ -69,7 +66,7 @@ function measuredPoint(point: Point, trials: readonly RunTrial[]): MeasuredPoint
   const figures: Record<string, Spread> = {};
   for (const name of names) {
     const values = trials.map((trial) => trial.figures[name]).filter(Number.isFinite);
-    if (values.length > 0) figures[name] = { ...spreadOf(values), values };
+    if (values.length > 0) figures[name] = spreadOf(values);
   }
   return { point, trials, figures };
 }
@@ -91,20 +88,15 @@ export function varyingKnobs(points: readonly Point[]): Knob[] {
   return knobs.filter(({ values }) => values.length > 1);
 }
 
-/** Of nothing there is no logarithm. */
-const LEAST = 1e-9;
-
-/** Whether there are enough to tell a difference from chance. */
-export function areEnough(...spreads: readonly Spread[]): boolean {
-  return spreads.every(({ values }) => values.length >= REPEATS_MIN);
-}
-
-/**
- * 1 if `a` is more than `b`, -1 if it is less, with 95 % confidence, as `tangolog compare` has it; 0 if no
- * difference is seen, or there are too few repeats.
- */
-export function compareSpreads(a: Spread, b: Spread): -1 | 0 | 1 {
-  const [ofA, ofB] = [a, b].map(({ values }) => values.map((value) => Math.max(value, LEAST)));
-  const { low, high } = (areEnough(a, b) && ratioOf(ofB, ofA).interval) || { low: 1, high: 1 };
-  return low > 1 ? 1 : high < 1 ? -1 : 0;
+/** Returns the point with the highest median of a metric, or undefined if no point has that metric. */
+export function highest(
+  points: readonly MeasuredPoint[],
+  figure: string,
+): MeasuredPoint | undefined {
+  let best: MeasuredPoint | undefined;
+  for (const point of points) {
+    const median = point.figures[figure]?.median ?? Number.NEGATIVE_INFINITY;
+    if (median > (best?.figures[figure].median ?? Number.NEGATIVE_INFINITY)) best = point;
+  }
+  return best;
 }

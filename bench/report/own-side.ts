@@ -7,7 +7,6 @@ import type { Axis, Curve } from './plot.ts';
 import { capital, describeFigure } from './words.ts';
 
 export interface OwnSide {
-  readonly figure: string;
   readonly curves: readonly Curve[];
   readonly x: Axis;
   readonly y: Axis;
@@ -27,13 +26,13 @@ export function ownSide(measured: Points, xName: string, yName: string): OwnSide
   if (across !== undefined) {
     const place = ({ figures }: MeasuredPoint) => figures[across]?.median ?? Number.NaN;
     const curves = curvesOf(combine(own, mainKnob(own)), figure, place);
-    return { figure, curves, y, x: axisFor(figureAxis(across), curves, 'x') };
+    return { curves, y, x: axisFor(figureAxis(across), curves, 'x') };
   }
   const along = common ?? own.varying[0];
   const place = (point: MeasuredPoint) => (along === undefined ? 0 : placeOf(point, along));
   const curves = curvesOf(combine(own, along), figure, place);
   const x = along === undefined ? SINGLE : knobAxis(along);
-  return { figure, curves, y, x, ...(common && { common }) };
+  return { curves, y, x, ...(common && { common }) };
 }
 
 /** Of one point, which differs from no other. */
@@ -57,8 +56,7 @@ function withGoodput(point: MeasuredPoint): MeasuredPoint {
   const { aborted_percent: aborted } = point.figures;
   if (aborted === undefined) return point;
   const [median, max, min] = [aborted.median, aborted.min, aborted.max].map((part) => 100 - part);
-  const values = aborted.values.map((part) => 100 - part);
-  const goodput: Spread = { median, min, max, values };
+  const goodput: Spread = { median, min, max };
   return { ...point, figures: { ...point.figures, goodput_percent: goodput } };
 }
 

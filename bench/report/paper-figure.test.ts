@@ -1,4 +1,4 @@
-/** What a paper measured beside a run: which curves, which axes, and whether the sentences are true. */
+/** Tests the plots that compare a run with a paper: their curves, axes and captions. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ModelFigure, planModel } from '../papers/model-figures.ts';
@@ -7,7 +7,6 @@ import { paperExperiment, paperExperiments } from '../papers/paper-experiments.t
 import type { PaperSeries } from '../papers/paper-series.ts';
 import { paperValues } from '../papers/paper-values.ts';
 import { pointsOf } from '../papers/run-paper.ts';
-import type { KnobValue } from '../sweep/trial.ts';
 import { type MeasuredRun, measureRun } from './measured-run.ts';
 import { type PaperParts, paperFigure } from './paper-figure.ts';
 import { makeUpRun } from './testing/made-up-runs.ts';
@@ -33,20 +32,16 @@ const PAPER: PaperSeries = {
   ],
 };
 
-paper('puts the values of a paper beside those of the run', () => {
+paper('plots the values of a paper next to the results of the run', () => {
   const figure = paperFigure(measured(), [PAPER, { ...PAPER, y: 'unknown_ms' }]);
   assert.is(figure?.views.length, 1);
-  const [{ panels, findings, key }] = figure?.views ?? [];
+  const [{ panels, key }] = figure?.views ?? [];
   assert.equal(
     panels.map(({ note }) => note),
     ['36 machines', 'Made-up CPU @ 2.00GHz, 2 cores, one process'],
   );
   assert.equal(panels[0].x, panels[1].x);
   assert.match(key, /read off a plot/);
-  assert.match(
-    findings[0],
-    /^From 1 client to 2 clients: 2 times as much in the paper .*, 1\.\d times/,
-  );
   assert.is(paperFigure(measured(), [{ ...PAPER, experiment: 'T9' }]), undefined);
 });
 
@@ -56,7 +51,7 @@ const computed: readonly ModelFigure[] = [
   { series: 'appends, "as\r\nused"', x: 2, model: 0.5, paper: undefined },
 ].map((one) => ({ ...one, xName: 'clients', yName: 'rate_per_s', isGiven: one.x > 1 }));
 
-paper('puts what a model computed into a plot of its own, named as modelled', () => {
+paper('plots the results of the model separately and labels them as modelled', () => {
   const elsewhere = { ...computed[0], xName: 'keys' };
   const figure = paperFigure(measured(), [PAPER], { model: [...computed, elsewhere] });
   const [{ panels, findings, key }] = figure?.views ?? [];
@@ -71,41 +66,11 @@ paper('puts what a model computed into a plot of its own, named as modelled', ()
     model.curves.map(({ line }) => line.length),
     [2, 1],
   );
-  assert.match(findings[1], /^The modelled values are 1\.20 times the paper’s at the median; /);
-  assert.match(key, /^The model has the scale of the paper/);
+  assert.match(findings?.[0] ?? '', /^The median ratio of model to paper is 1\.20; /);
+  assert.match(key, /^The model uses the paper’s scale/);
 });
 
-/** The sentences on a run with these knobs, of all plots that the paper has. */
-function findingsOf(
-  name: string,
-  workload: string,
-  knobs: Readonly<Record<string, readonly KnobValue[]>>,
-): string[] {
-  const { file } = makeUpRun({ workload, knobs, repeats: 4, paper: name });
-  const figure = paperFigure(measureRun('', file), paperValues);
-  return (figure?.views ?? []).flatMap(({ findings }) => findings);
-}
-
-paper('compares each curve of the paper with the same one of the run', () => {
-  const ofKeys = findingsOf('T5', 'transactions', {
-    distribution: ['uniform', 'zipf'],
-    keys: [10, 100, 1000, 10_000],
-    clients: [1, 2],
-  }).filter((text) => text.startsWith('From 10'));
-  assert.match(ofKeys[0], /in the paper \(zipf\), .* \(zipf keys, 2 clients\)/);
-  assert.match(ofKeys[1], /in the paper \(uniform\), .* \(uniform keys, 2 clients\)/);
-  assert.is(ofKeys.length, 2);
-
-  const ratios = [0, 0.1, 0.5];
-  const byWindow = findingsOf('T2', 'objects', { writeRatio: ratios, window: [8, 64] });
-  for (const [index, share] of ['no', '10 %', '50 %'].entries()) {
-    const sentence = byWindow.find((text) => text.includes(`(rate, ${share} writes)`)) ?? '';
-    assert.ok(sentence.endsWith(`(write ratio of ${ratios[index]}).`), sentence);
-  }
-  assert.not.match(byWindow.join(' '), '90 % writes', 'which the run lacks');
-});
-
-/** What an experiment finds, made up: each of its figures once or twice. */
+/** Builds synthetic results for an experiment, with one or two values per metric. */
 async function partsOf(experiment: PaperExperiment): Promise<[MeasuredRun, PaperParts]> {
   const { name, sweep = [], model, compared = [] } = experiment;
   const { file } = makeUpRun({ workload: 'append', knobs: {}, repeats: 3, paper: name });
@@ -144,7 +109,7 @@ async function partsOf(experiment: PaperExperiment): Promise<[MeasuredRun, Paper
 }
 
 paper(
-  'has a plot of every experiment, with what was measured here wherever something was',
+  'plots every experiment, including local results where they exist',
   async () => {
     const withoutRun: string[] = [];
     for (const experiment of paperExperiments) {
@@ -158,11 +123,11 @@ paper(
       );
       assert.is(ofExperiments.length, parts.compared?.length, experiment.name);
     }
-    assert.equal(withoutRun, ['T7', 'T12', 'T14'], 'these are the model alone');
+    assert.equal(withoutRun, ['T7', 'T12', 'T14'], 'these are only modelled');
   },
 );
 
-paper('finds what the paper names in another way', async () => {
+paper('matches metrics that the paper names differently', async () => {
   const panelsOf = async (name: string, view: string) => {
     const [run, parts] = await partsOf(paperExperiment(name));
     const found = paperFigure(run, paperValues, parts)?.views.find((one) => one.name === view);

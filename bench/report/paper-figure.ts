@@ -10,7 +10,6 @@ import { scaleFor } from './load-figure.ts';
 import type { MeasuredRun, Points } from './measured-run.ts';
 import { MODEL_HEADING, MODEL_NOTE, modelCurves, modelFindings } from './model-panel.ts';
 import { axisFor, figureAxis, type OwnSide, ownSide } from './own-side.ts';
-import { describeSides, paperFindings, type Sides } from './paper-findings.ts';
 import type { Axis, Curve, Figure, Panel, View } from './plot.ts';
 import { timelineFigure } from './timeline-figure.ts';
 import { capital, listWords } from './words.ts';
@@ -76,6 +75,13 @@ function plotsOf(values: readonly PaperSeries[], model: readonly ModelFigure[]):
   }));
 }
 
+/** The plots that are shown side by side. A side without data is undefined. */
+interface Sides {
+  readonly paper?: Panel | undefined;
+  readonly model?: Panel | undefined;
+  readonly run?: Panel | undefined;
+}
+
 interface Measured {
   readonly points: Points;
   /** The experiment whose results they are; undefined: the sweep. */
@@ -107,7 +113,7 @@ function paperView(
 ): View | undefined {
   const [found] = measured.flatMap(({ points, experiment }) => {
     const own = ownSide(points, x, y);
-    return own?.curves.some(({ line }) => line.length > 0) ? [{ own, points, experiment }] : [];
+    return own?.curves.some(({ line }) => line.length > 0) ? [{ own, experiment }] : [];
   });
   if (found === undefined && modelled.length === 0) return undefined;
   const own = found?.own;
@@ -130,15 +136,10 @@ function paperView(
       curves: own.curves,
     },
   };
-  const compared =
-    own?.common && found ? paperFindings(found.points, series, own.common, own.figure) : [];
   return {
     name: `${own?.y.label ?? figureAxis(y).label} by ${across.label.replace(/ \(.*/, '')}`.toLowerCase(),
     panels: sideBySide(run, series, sides, found?.experiment),
-    findings: [
-      ...(compared.length > 0 ? compared : describeSides(sides)),
-      ...modelFindings(modelled),
-    ],
+    findings: modelFindings(modelled),
     key: keyOf(series, sides),
   };
 }
@@ -164,7 +165,7 @@ function failureView(run: MeasuredRun, series: readonly PaperSeries[]): View | u
   return {
     name: 'rate by time',
     panels: sideBySide(run, series, sides),
-    findings: own.findings,
+    findings: own.findings ?? [],
     key: keyOf(series, sides),
   };
 }

@@ -3,12 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
 import { spreadOf } from '../harness/measure.ts';
-import { combine, filtersOf, mainKnob, sentence, withKnobs } from './combinations.ts';
-import { type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
-import { showValue } from './page/numbers.ts';
+import { combine, filtersOf, mainKnob } from './combinations.ts';
+import { highest, type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import { type PercentileTable, parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Curve, CurvePoint, Figure, View } from './plot.ts';
-import { highest } from './trend.ts';
 import { capital, operationsIn, showKnob, timedOf, wordsOf } from './words.ts';
 
 /** Up to 99.99999 %. */
@@ -77,10 +75,13 @@ function percentileView(
     const service = { ...look, name: name('service time'), style: 'dashed' as const, line };
     return [{ ...latency, name: name('latency') }, service];
   });
-  const points = chosen(run.points).filter((point) => tables.has(point));
   const operations = operationsIn(run.points);
   const timed = operations === 'entries' ? timedOf('playback') : operations;
-  const reach = `as far as at least ten ${timed} of each took longer.`;
+  const key = [
+    ...(run.file.repeats === 1 ? [] : ['Curves are medians of the repeats.']),
+    `A curve ends where fewer than ten ${timed} took longer.`,
+    ...(hasRate ? ['Latency is measured from the scheduled start, service time from the actual start.'] : []),
+  ].join(' ');
   return {
     name: along && value !== undefined ? showKnob(along.name, value) : 'all',
     panels: [
@@ -91,10 +92,7 @@ function percentileView(
       },
     ],
     ...filtersOf(run, along, highest(run.points, 'rate_per_s'), styles),
-    findings: percentileFindings(run, tables, points),
-    key: `${run.file.repeats === 1 ? 'Drawn' : 'Medians of the repeats,'} ${reach}${
-      hasRate ? ' Latency counts from the planned start, service time from the actual one.' : ''
-    }`,
+    key,
   };
 }
 
@@ -116,41 +114,3 @@ function medianAt(tables: readonly PercentileTable[], share: number): number | u
   return known.length < values.length ? undefined : spreadOf(known).median;
 }
 
-const TAIL = [0.5, 0.9, 0.99, 0.999, 0.9999, 0.99999];
-
-/** Of the point that does the most: how long the tail is, and how much of it is waiting. */
-function percentileFindings(
-  run: MeasuredRun,
-  tables: Tables,
-  points: readonly MeasuredPoint[],
-): string[] {
-  const best = highest(points, 'rate_per_s') ?? points[0];
-  const found = best && tables.get(best);
-  if (!found) return [];
-  const carried = TAIL.filter((share) => medianAt(found.latency, share) !== undefined).slice(-2);
-  if (carried.length === 0) return [];
-  // The figures of the trials are exact, and so the same here as in the table.
-  const timeAt = (kind: 'latency' | 'service', share: number) =>
-    best.figures[`${kind}_p${String(share).slice(2).padEnd(2, '0')}_us`]?.median ??
-    medianAt(found[kind] ?? [], share);
-  const show = (kind: 'latency' | 'service', share: number) =>
-    showValue(timeAt(kind, share) ?? Number.NaN, 'us');
-  const percent = (share: number) => `${Number((share * 100).toFixed(5))}\u00a0%`;
-  const timed = timedOf(best.point.workload);
-  const parts = carried.map((share, index) =>
-    index === 0
-      ? `${percent(share)} of the ${timed} end within ${show('latency', share)}`
-      : `${percent(share)} within ${show('latency', share)}`,
-  );
-  const findings = [sentence(withKnobs(best, run.varying), `${parts.join(', ')}.`)];
-  const [share] = carried;
-  if (run.file.rate === undefined || !found.service) return findings;
-  const service = timeAt('service', share);
-  if (service === undefined) return findings;
-  const waits = (timeAt('latency', share) ?? 0) > service * 1.5;
-  const rest = waits ? 'the rest is waiting for a late start' : 'hardly any starts late';
-  return [
-    ...findings,
-    `From their actual start, ${percent(share)} take ${show('service', share)} at most: ${rest}.`,
-  ];
-}

@@ -19,7 +19,7 @@ export interface View {
   readonly name: string;
   readonly panels: readonly Panel[];
   /** What the plot shows, with its numbers. */
-  readonly findings: readonly string[];
+  readonly findings?: readonly string[];
   /** How to read the plot. */
   readonly key: string;
   /** Where there are too many curves for one plot; a curve has a value for each. */

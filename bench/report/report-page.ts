@@ -129,7 +129,7 @@ function choiceOf({ id, views, choice, first }: Figure): string {
 
 function viewElement(view: View, place: string, isHidden: boolean): string {
   const panels = view.panels.map((panel, index) => panelElement(view, panel, `${place} ${index}`));
-  const findings = view.findings.map((text) => `<p>${escapeHtml(text)}</p>`);
+  const findings = (view.findings ?? []).map((text) => `<p>${escapeHtml(text)}</p>`);
   const filters = (view.filters ?? []).map(filterElement);
   return `<figure class="view" data-view="${place}"${isHidden ? ' hidden' : ''}>
 ${filters.length > 0 ? `<div class="filters">${filters.join('')}</div>` : ''}
@@ -148,7 +148,7 @@ function filterElement({ label, values, chosen }: Filter): string {
 
 function panelElement(view: View, panel: Panel, place: string): string {
   const { heading, note, x, y, curves } = panel;
-  const what = [`${y.label} by ${x.label.toLowerCase()}.`, ...view.findings].join(' ');
+  const what = [`${y.label} by ${x.label.toLowerCase()}.`, ...(view.findings ?? [])].join(' ');
   const head = heading === undefined ? '' : `<h3>${escapeHtml(heading)}</h3>`;
   const small = note === undefined ? '' : `<p class="setup">${escapeHtml(note)}</p>`;
   const chosen = (view.filters ?? []).map((filter) => filter.chosen);

@@ -124,10 +124,8 @@ function paperFacts(file: MeasuredRun['file']): Fact[] {
 }
 
 function repeatsFact(repeats: number, seed: string | undefined): Fact {
-  const order = `of all points, in random order${seed === undefined ? '' : ` (seed ${seed})`}`;
-  const confidence =
-    repeats < REPEATS_MIN ? '' : '; differences are named with 95\u00a0% confidence';
-  return { name: 'Repeats', value: String(repeats), meaning: order + confidence };
+  const meaning = `of each point, in random order${seed === undefined ? '' : ` (seed ${seed})`}`;
+  return { name: 'Repeats', value: String(repeats), meaning };
 }
 
 function otherLoadFact(others: readonly number[]): Fact {

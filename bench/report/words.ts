@@ -26,7 +26,7 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
 
 /** What a latency is of, where that is not what the rate counts: `plays`. */
 export function timedOf(workload: string): string {
-  return ['playback', 'views'].includes(workload) ? 'plays' : operationsOf(workload);
+  return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
 
 const KILLED: Readonly<Record<string, string>> = {
@@ -135,7 +135,7 @@ export function describeFigure(name: string): FigureWords {
   const quantity = what === 'service' ? 'service time' : wordsOf(what);
   if (digits === '50') return { label: `${quantity}, median`, phrase: `median ${quantity}`, unit };
   const percent = percentOf(digits);
-  const phrase = `${percent}th percentile of the ${quantity}`;
+  const phrase = `p${percent} ${quantity}`;
   return { label: `${quantity}, ${percent}\u00a0%`, phrase, unit };
 }
 
@@ -144,7 +144,3 @@ function percentOf(digits: string): string {
   return digits.length > 2 ? `${digits.slice(0, 2)}.${digits.slice(2)}` : digits;
 }
 
-/** `1.7 times`: two digits, as more would promise too much. */
-export function times(ratio: number): string {
-  return `${Number(ratio.toPrecision(ratio < 1.1 && ratio > 0.9 ? 3 : 2)).toLocaleString('en')} times`;
-}
