@@ -16,7 +16,7 @@ interface Ended {
   readonly err: string;
 }
 
-/** Runs the command line in a process; `onOutput` is told what standard output holds so far. */
+/** Runs the command line in a child process. `onOutput` receives all standard output so far. */
 async function run(
   args: readonly string[],
   onOutput: (out: string, child: ChildProcess) => void = () => {},
@@ -39,7 +39,7 @@ async function run(
   }
 }
 
-/** The output of a run that ends with ok, and is long enough to show all of `wanted`. */
+/** Resolves to the output of a successful run. Repeats with longer runs until all of `wanted` match. */
 function runUntil(args: readonly string[], seconds: number, ...wanted: RegExp[]): Promise<string> {
   const once = async (time: number): Promise<string> => {
     const { code, out, err } = await run([...args, `--seconds=${time}`]);
@@ -51,7 +51,7 @@ function runUntil(args: readonly string[], seconds: number, ...wanted: RegExp[])
   return forLongEnough(seconds, once, (out) => wanted.every((one) => one.test(out)));
 }
 
-/** Runs the command line in this process: what starts no thread needs none of its own. */
+/** Runs the command line in this process, which is enough for commands that start no threads. */
 async function runHere(args: readonly string[]): Promise<Ended> {
   const { stdout, stderr } = process;
   const written = { out: '', err: '' };
@@ -72,7 +72,7 @@ const SEQUENCER_KILLED = new RegExp(
   `^ +\\d\\.\\d s {2}sequencer killed: ${SERVICE}the next sequencer began on .*; epoch 1 → \\d+,`,
   'm',
 );
-/** On a busy machine the log may be whole again only when the load is over. */
+/** On a busy machine, the log may not recover until the load is over, so a kill may be skipped. */
 const SPARED = 'not killed, the load ended first$';
 const UNIT_KILLED = new RegExp(
   `^ +\\d\\.\\d s {2}unit \\d+ killed: ${SERVICE}; epoch \\d+ → \\d+, |^ {2}storage unit: ${SPARED}`,
@@ -88,20 +88,20 @@ const EVERY_SEQUENCER_KILLED = /^(?!.*sequencer: not killed)/s;
 
 const cli = suite('tangolog');
 
-cli('run moves money, kills on the way, checks everything and ends with ok', async () => {
+cli('run moves money, kills threads, verifies the result and prints ok', async () => {
   const seconds = amount('SECONDS', { short: 0.6, long: 7 });
   const args = ['run', '--accounts=50'];
   const out = await runUntil(args, seconds, EVERY_SEQUENCER_KILLED, /verified: [\d,]{2,} /);
   assert.match(out, /50 accounts with 1000 each, 4 transfers under way per thread/);
-  // A short run may have ended before its first line of progress, which comes after a second.
+  // A short run may finish before its first progress line, which appears after one second.
   if (IS_LONG) assert.match(out, / transfers {3}(.* {3})?\d+\.\d % aborted {3}sum 50,000 {3}/);
-  // The verdict first, then the figures of either link, then what happened.
+  // The verdict comes first, then the results of each link, then the events.
   assert.match(
     out,
     /\n\nok: [\d,]{2,} transfers verified, .*\n\n.* transfers\/s .*\ndirect link .*\nmailbox link .*\n/,
   );
   assert.match(out, /^ {2}\d+\.\d % of [\d,]+ attempts aborted, /m);
-  // With one actor thread, as two cores have it, all die twice; with more, each alone.
+  // With one actor thread (the default on two cores), each kill hits all actors. With more, it hits one.
   for (const link of ['direct', 'mailbox']) {
     const told = out.slice(out.indexOf(`\n${link} link: `));
     assert.match(told, SEQUENCER_KILLED);
@@ -128,7 +128,7 @@ inLongRun(cli)('run --no-faults kills no thread', async () => {
   assert.match(out, /\n\nok: /);
 });
 
-inLongRun(cli)('run goes on in a log that is smaller than what it writes', async () => {
+inLongRun(cli)('run continues in a log that is smaller than its total writes', async () => {
   const args = ['run', '--seconds=1.5', '--no-faults', '--log-bytes=1MiB', '--link=direct'];
   const { code, out, err } = await run(args);
   assert.is(err, '');
@@ -136,7 +136,7 @@ inLongRun(cli)('run goes on in a log that is smaller than what it writes', async
   assert.match(out, /\n\nok: /);
 });
 
-cli('an interrupt stops the load early, and what was done is verified', async () => {
+cli('an interrupt stops the load early, and the finished work is verified', async () => {
   const faults = IS_LONG ? [] : ['--no-faults'];
   const args = ['run', '--seconds', '600', '--threads=1', ...faults];
   const { code, out, err } = await interrupted(args);
@@ -150,10 +150,10 @@ cli('an interrupt stops the load early, and what was done is verified', async ()
   assert.match(out, /\n\nok: /);
 });
 
-/** The first line of progress, or the second one, when there is more to verify. */
+/** Matches the first progress line or, in a long run, the second, which leaves more to verify. */
 const UNDER_WAY = IS_LONG ? / s {3}direct load .*\n.* s {3}direct load / : / s {3}direct load .*\n/;
 
-/** Interrupts a run as soon as its load is under way. */
+/** Interrupts a run as soon as its load has started. */
 function interrupted(args: readonly string[]): Promise<Ended> {
   let isInterrupted = false;
   return run(args, (seen, child) => {
@@ -165,7 +165,7 @@ function interrupted(args: readonly string[]): Promise<Ended> {
 
 const LOG = ['run', '--workload', 'log'];
 
-cli('run --workload log verifies what it appended and ends with ok', async () => {
+cli('run --workload log verifies its appends and prints ok', async () => {
   const args = [...LOG, '--entry-bytes=100', ...(IS_LONG ? [] : ['--link=mailbox'])];
   const out = await runUntil(
     args,
@@ -176,13 +176,13 @@ cli('run --workload log verifies what it appended and ends with ok', async () =>
   assert.match(out, /entries of 100 bytes/);
   assert.match(out, /\n\nok: [\d,]{3,} entries verified on every replica and in every stream\n/);
   assert.match(out, /^ {2}verified: [\d,]{3,} entries on 2 replicas, 6 streams = full scan, /m);
-  // With one actor thread, as two cores have it, all die twice; with more, each alone.
+  // With one actor thread (the default on two cores), each kill hits all actors. With more, it hits one.
   assert.match(out, SEQUENCER_KILLED);
   assert.match(out, UNIT_KILLED);
 });
 
 inLongRun(cli)(
-  'run --workload log tells of units that died, and were replaced, by themselves',
+  'run --workload log reports units that are killed and replaced individually',
   async () => {
     const args = [...LOG, '--actor-threads=3', '--threads=1'];
     const out = await runUntil(args, 3, /unit \d+ killed/);
@@ -190,7 +190,7 @@ inLongRun(cli)(
       out,
       /s {2}sequencer killed: .*; alone on its thread; the next sequencer began on /,
     );
-    // A spare that a losing attempt has wiped has its next id.
+    // If a losing attempt has wiped the spare, the spare has its next id.
     assert.match(
       out,
       /s {2}unit 1 killed: .*; unit 1 replaced by a spare; .*\[0 1\] → \[0 \d{3,}\]$/m,
@@ -250,7 +250,7 @@ for (const [args, message] of [
   [['bench', '--quik'], 'bench has no option --quik: did you mean --quick?'],
   [['bench', 'playbak'], 'bench has no experiment "playbak": did you mean playback?'],
 ] as const) {
-  cli(`refuses ${args.join(' ')} in one sentence`, async () => {
+  cli(`rejects ${args.join(' ')} with a one-line message`, async () => {
     const { code, out, err } = await runHere(args);
     assert.is(err, `${message}\n`);
     assert.is(out, '');
@@ -258,13 +258,13 @@ for (const [args, message] of [
   });
 }
 
-cli('a process that refuses its arguments ends with code 2', async () => {
+cli('exits with code 2 on invalid arguments', async () => {
   const { code, err } = await run(['rum']);
   assert.is(code, 2);
   assert.match(err, 'did you mean run?');
 });
 
-cli('simulate runs seeds and tells what they met', async () => {
+cli('simulate runs seeds and reports the faults that occurred', async () => {
   const { code, out, err } = await runHere(['simulate', '--seeds', '20']);
   assert.is(err, '');
   assert.is(code, 0);
@@ -275,7 +275,7 @@ cli('simulate runs seeds and tells what they met', async () => {
   assert.match(out, /^trace hash [\da-f]{16}\nok\n$/m);
 });
 
-cli('simulate --seed tells the same story each time', async () => {
+cli('simulate --seed is deterministic', async () => {
   const args = ['simulate', '--seed', '7', '--steps=150', '--trace'];
   const one = await runHere(args);
   const other = await (IS_LONG ? run : runHere)(args);
@@ -289,7 +289,7 @@ cli('simulate --seed tells the same story each time', async () => {
   assert.is(withoutTime(one), withoutTime(other));
 });
 
-inLongRun(cli)('an interrupt ends simulate with what was done so far', async () => {
+inLongRun(cli)('an interrupt stops simulate, which reports the finished seeds', async () => {
   let interrupted = false;
   const args = ['simulate', '--seeds', '1000000000'];
   const { code, out, err } = await run(args, (seen, child) => {
@@ -303,7 +303,7 @@ inLongRun(cli)('an interrupt ends simulate with what was done so far', async () 
   assert.match(out, /\nok\n$/);
 });
 
-cli('without a command shows what there is', async () => {
+cli('prints the usage if no command is given', async () => {
   const { code, err } = await runHere([]);
   assert.is(code, 2);
   assert.match(err, /^Usage: tangolog [\s\S]*\n {2}run [\s\S]*\n {2}bench [\s\S]*\n {2}simulate /);

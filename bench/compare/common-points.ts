@@ -1,4 +1,4 @@
-/** What two runs measured alike: their common points, and why there is none. */
+/** Finds the points that two runs have in common, and checks that the runs are comparable. */
 import { flagOf, UsageError } from '../../cli/text/option-values.ts';
 import { show } from '../../common/arguments.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
@@ -10,7 +10,7 @@ export interface CommonPoint {
   readonly b: readonly RunTrial[];
 }
 
-/** Points of which both have a trial, in the order of A. Throws UsageError if there is none. */
+/** Returns the points that have trials in both runs, in A's order. Throws a UsageError if there are none. */
 export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
   const ofA = trialsByPoint(a);
   const ofB = trialsByPoint(b);
@@ -42,11 +42,11 @@ function trialsByPoint(run: RunFile): Map<string, PointTrials> {
 
 function whyNone(a: RunFile, b: RunFile): string {
   for (const [name, run] of Object.entries({ A: a, B: b })) {
-    if (run.trials.length === 0) return `${name} has no trial: nothing can be compared`;
+    if (run.trials.length === 0) return `${name} has no trials, so there is nothing to compare`;
   }
   const workloads = [a, b].map((run) => unique(run.points.map(({ workload }) => workload)));
   if (!workloads[0].some((one) => workloads[1].includes(one))) {
-    return `another workload: A has ${workloads[0].join(', ')}, B has ${workloads[1].join(', ')}`;
+    return `the workloads differ: A has ${workloads[0].join(', ')}, B has ${workloads[1].join(', ')}`;
   }
   const names = unique([...a.points, ...b.points].flatMap(({ knobs }) => Object.keys(knobs)));
   for (const name of names) {
@@ -54,24 +54,31 @@ function whyNone(a: RunFile, b: RunFile): string {
     if (ofA.some((value) => ofB.includes(value))) continue;
     const tell = (values: readonly (KnobValue | undefined)[]): string =>
       values.map((value) => (value === undefined ? 'not given' : value)).join(', ');
-    return `no point is in both: ${flagOf(name).slice(2)} is ${tell(ofA)} in A and ${tell(ofB)} in B`;
+    return `no common point: ${flagOf(name).slice(2)} is ${tell(ofA)} in A and ${tell(ofB)} in B`;
   }
-  return 'no point is in both: A and B combine the values of their knobs in other ways';
+  return 'no common point: A and B use different combinations of knob values';
 }
 
-/** Throws UsageError unless the load was the same, and the machine too if it must be. */
+/**
+ * Throws a UsageError if the runs differ in duration or rate or, unless `anyMachine` is set, in the
+ * machine.
+ */
 export function checkSameLoad(a: RunFile, b: RunFile, anyMachine: boolean): void {
   if (a.seconds !== b.seconds) {
-    throw new UsageError(`A ran ${a.seconds} s a trial and B ${b.seconds} s: run both alike`);
+    throw new UsageError(
+      `the trials lasted ${a.seconds} s in A and ${b.seconds} s in B: use the same --seconds`,
+    );
   }
   if (a.rate !== b.rate) {
     const [ofA, ofB] = [a, b].map(({ rate }) => (rate === undefined ? 'no rate' : `rate ${rate}`));
-    throw new UsageError(`A ran with ${ofA} and B with ${ofB}: run both alike`);
+    throw new UsageError(`A ran with ${ofA} and B with ${ofB}: use the same --rate`);
   }
   const differences = machineDifferences(a, b);
   if (differences.length === 0 || anyMachine) return;
   const what = differences.join(', ');
-  throw new UsageError(`A and B ran on other machines (${what}): --anyway compares them`);
+  throw new UsageError(
+    `A and B ran on different machines (${what}): pass --anyway to compare them`,
+  );
 }
 
 export function machineDifferences({ machine: a }: RunFile, { machine: b }: RunFile): string[] {

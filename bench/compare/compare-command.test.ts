@@ -1,4 +1,4 @@
-/** Comparisons of runs that are made up: no machine has measured them. */
+/** Tests `tangolog compare` on synthetic runs. */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ compare.before(async () => {
 });
 compare.after(() => rm(folder, { recursive: true, force: true }));
 
-/** The run with other figures, where `change` gives any. */
+/** Returns a copy of the run in which `change` may replace the metrics of each trial. */
 function changed(
   run: RunFile,
   change: (trial: RunTrial) => Readonly<Record<string, number>> | undefined,
@@ -43,7 +43,7 @@ async function written(name: string, run: unknown): Promise<string> {
   return path;
 }
 
-/** What it prints, and the UsageError that it throws. */
+/** Resolves to the printed lines and to the message of the UsageError, if one is thrown. */
 async function compared(a: unknown, b: unknown, options: CompareOptions = {}) {
   const lines: string[] = [];
   const folders = [await written('a', a), await written('b', b)] as const;
@@ -57,12 +57,12 @@ async function compared(a: unknown, b: unknown, options: CompareOptions = {}) {
   return { lines, refusal };
 }
 
-compare('puts differences first, then what may be none, then what too few repeats tell', () => {
+compare('sorts significant differences first and those with too few repeats last', () => {
   const figures = (trial: RunTrial, factor: number) => ({
     rate_per_s: 1000 + trial.repeat,
     latency_p50_us: (10 + trial.repeat) * factor,
     latency_p99_us: (20 + trial.repeat / 10) * factor,
-    // One trial was long enough for it.
+    // Only one trial had enough operations for this percentile.
     ...(trial.repeat === 1 && { latency_p999_us: 30 * factor ** 9 }),
   });
   const [a, b] = [1, 1.05].map((factor) => changed(A, (trial) => figures(trial, factor)));
@@ -73,7 +73,7 @@ compare('puts differences first, then what may be none, then what too few repeat
   );
 });
 
-compare('compares the gap after a death, median and longest', async () => {
+compare('compares the median and the maximum gap after a failure', async () => {
   const failover = (seed: number) =>
     changed(makeUpRun({ ...SHAPE, workload: 'failover' }, seed).file, ({ figures, repeat }) => ({
       ...figures,
@@ -85,13 +85,13 @@ compare('compares the gap after a death, median and longest', async () => {
   assert.match(lines.join('\n'), /^gap max +3\d\.\d ms +6\d\.\d ms +1\.\d+ \(/m);
 });
 
-compare('says which figure some trials lack', async () => {
+compare('names a metric that some trials lack', async () => {
   const b = changed(B, ({ figures, repeat }) =>
     repeat < 3 ? { ...figures, latency_p999_us: 40 } : undefined,
   );
   const { lines } = await compared(A, b);
   const sentence = (trials: number, run: string): string =>
-    `In ${trials} trials of ${run} a figure is 0 or missing, and left out, as latency p999.`;
+    `In ${trials} trials of ${run}, a metric such as latency p999 is 0 or missing and was skipped.`;
   assert.ok(
     lines.includes(sentence(10, 'A')) && lines.includes(sentence(6, 'B')),
     lines.join('\n'),
@@ -122,25 +122,27 @@ compare('prints in 100 columns', async () => {
   assert.match(lines.join('\n'), /no difference seen \(0\.\d+–1\.\d+\)/);
 });
 
-compare('gives a ratio without an interval for fewer than 3 repeats', async () => {
+compare('prints a ratio without an interval for fewer than 3 repeats', async () => {
   const { lines } = await compared(makeUpRun({ ...SHAPE, repeats: 2 }).file, B);
   assert.match(lines.join('\n'), /\d, too few repeats/);
   assert.not.match(lines.join('\n'), /–/);
 });
 
-compare('warns of cores that are further apart, and compares', async () => {
+compare('warns if the core-to-core latencies differ', async () => {
   const { lines } = await compared(A, { ...A, coreToCoreNs: 2.5 * A.coreToCoreNs });
   assert.match(lines.join('\n'), /more than twice as long/);
 });
 
-compare('passes on what the trials have noted', async () => {
+compare('shows notes that only one run has', async () => {
   const [first, ...others] = B.trials;
   const noted = { ...B, trials: [{ ...first, notes: ['The rate was not reached.'] }, ...others] };
   const { lines } = await compared(A, noted);
-  assert.ok(lines.includes('In 1 trial of B there are notes, as: The rate was not reached.'));
+  assert.ok(
+    lines.includes('There are notes in 1 trial of B, for example: The rate was not reached.'),
+  );
 });
 
-compare('compares other machines only when told to, and says what differs', async () => {
+compare('compares different machines only with --anyway, and names the difference', async () => {
   const b = { ...B, machine: { ...B.machine, cores: 8 } };
   const { refusal } = await compared(A, b);
   assert.match(refusal, /2 and 8 cores.*--anyway/);
@@ -149,7 +151,7 @@ compare('compares other machines only when told to, and says what differs', asyn
 });
 
 const [first] = B.points;
-compare('takes a knob that one run does not know as it is usual', async () => {
+compare('assumes the default for a knob that one run lacks', async () => {
   const points = B.points.map((point) => ({ ...point, knobs: { ...point.knobs, call: 'usual' } }));
   const { lines, refusal } = await compared(A, { ...B, points });
   assert.is(refusal, '');
@@ -157,15 +159,15 @@ compare('takes a knob that one run does not know as it is usual', async () => {
 });
 
 const REFUSED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
-  'another format': [{ ...B, format: 2 }, /another format: expected 1, found 2$/],
-  'half a file': ['{"format":1,', /damaged/],
+  'an unsupported format': [{ ...B, format: 2 }, /unsupported format: expected 1, found 2$/],
+  'a truncated file': ['{"format":1,', /damaged/],
   'a file without trials': [{ ...B, trials: 1 }, /its trials cannot be read$/],
-  'a run that was interrupted at once': [{ ...B, trials: [] }, /^B has no trial/],
-  'another number of seconds': [{ ...B, seconds: 2 }, /^A ran 1 s a trial and B 2 s/],
-  'another rate': [{ ...B, rate: 500 }, /no rate and B with rate 500/],
-  'another workload': [
+  'a run that was interrupted before its first trial': [{ ...B, trials: [] }, /^B has no trial/],
+  'a different duration': [{ ...B, seconds: 2 }, /^the trials lasted 1 s in A and 2 s in B/],
+  'a different rate': [{ ...B, rate: 500 }, /no rate and B with rate 500/],
+  'a different workload': [
     { ...B, points: B.points.map((point) => ({ ...point, workload: 'read' })) },
-    /^another workload: A has append, B has read$/,
+    /^the workloads differ: A has append, B has read$/,
   ],
   'no common point': [
     {
@@ -175,12 +177,12 @@ const REFUSED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
         knobs: { ...first.knobs, entryBytes: 4096 },
       })),
     },
-    /^no point is in both: entry-bytes is 64 in A and 4096 in B$/,
+    /^no common point: entry-bytes is 64 in A and 4096 in B$/,
   ],
 };
 
 for (const [what, [b, why]] of Object.entries(REFUSED)) {
-  compare(`refuses ${what} in one sentence`, async () => {
+  compare(`rejects ${what} with a one-line message`, async () => {
     const { lines, refusal } = await compared(A, b);
     assert.equal(lines, []);
     assert.match(refusal, why);
@@ -188,10 +190,10 @@ for (const [what, [b, why]] of Object.entries(REFUSED)) {
   });
 }
 
-compare('refuses a folder without run.json', async () => {
+compare('rejects a folder without run.json', async () => {
   const error = await compareFolders(folder, folder, () => {}).catch((thrown) => thrown);
   assert.instance(error, UsageError);
-  assert.match(error.message, /^".*" is no folder of a sweep: it has no run.json$/);
+  assert.match(error.message, /^".*" is not the folder of a sweep: it has no run.json$/);
 });
 
 compare.run();

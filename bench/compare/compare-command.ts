@@ -1,5 +1,5 @@
 /**
- * `tangolog compare A B`: what has changed from one sweep to another, and what is only noise.
+ * `tangolog compare A B` shows which metrics differ between two sweeps by more than noise.
  *
  *   figure        A           B           B/A, 95 % confidence              point
  *   rate          1.20 M/s    1.45 M/s    1.21 (1.15–1.27)                  clients=2 window=16
@@ -27,14 +27,14 @@ import { type Ratio, REPEATS_MIN, ratioOf } from './ratio.ts';
 import { readRun } from './read-run.ts';
 
 const WIDTH = 100;
-/** textTable puts this much between two columns. */
+/** The number of spaces that `textTable` puts between columns. */
 const GAP = 3;
 const HEADS = ['figure', 'A', 'B', 'B/A, 95 % confidence', 'point'];
-/** A run whose cores are further apart than that by this factor was on another machine, or in bad company. */
+/** If the core-to-core latencies differ by more than this factor, the machine or its load was different. */
 const CORE_TO_CORE_FACTOR = 2;
 
 export interface CompareOptions {
-  /** Also if the machines differ. */
+  /** Compare the runs even if they come from different machines. */
   readonly anyway?: boolean;
 }
 
@@ -46,16 +46,16 @@ export interface Comparison extends Ratio {
 export function compareCommand(): Command {
   return new Command('compare')
     .summary('compare two sweeps')
-    .description('says what differs between two folders of `bench --out`, and what is only noise')
+    .description('shows which results of two `bench --out` folders differ by more than noise')
     .argument('<A>', 'folder of the first sweep')
     .argument('<B>', 'folder of the second sweep')
-    .option('--anyway', 'also if they ran on different machines')
+    .option('--anyway', 'compare them even if they ran on different machines')
     .action(async (a: string, b: string, options: CompareOptions) => {
       await compareFolders(a, b, console.log, options);
     });
 }
 
-/** Throws UsageError if they cannot be compared. */
+/** Prints the comparison. Throws a UsageError if the runs are not comparable. */
 export async function compareFolders(
   a: string,
   b: string,
@@ -67,15 +67,17 @@ export async function compareFolders(
   const points = commonPoints(...runs);
   const comparisons = comparePoints(points);
   if (comparisons.length === 0) {
-    throw new UsageError('A and B have no rate and no time in common: nothing can be compared');
+    throw new UsageError(
+      'A and B have no rate or latency in common, so there is nothing to compare',
+    );
   }
   for (const line of [...describeRuns([a, b], runs), ...warnings(...runs, points), '']) print(line);
   for (const line of describe(comparisons, points)) print(line);
 }
 
 /**
- * Of every figure that both have: differences that are seen, then what may be none, then what too few repeats
- * tell; of each the largest first.
+ * Compares every metric that both runs have. Significant differences come first, then insignificant ones,
+ * then those with too few repeats. Within each group, the largest difference comes first.
  */
 export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
   const comparisons = points.flatMap(({ point, a, b }) =>
@@ -89,12 +91,12 @@ export function comparePoints(points: readonly CommonPoint[]): Comparison[] {
   return comparisons.sort((one, other) => rank(one) - rank(other) || size(other) - size(one));
 }
 
-/** Whether it may be none: the interval includes 1. */
+/** Returns true if the difference is not significant, which means that the interval includes 1. */
 export function isNone({ interval }: Ratio): boolean {
   return interval !== undefined && interval.low <= 1 && interval.high >= 1;
 }
 
-/** Rates, percentiles of times, and gaps after a death: `rate_per_s`, `latency_p99_us`, `gap_max_ms`. */
+/** Matches rates, time percentiles and gaps after a failure: `rate_per_s`, `latency_p99_us`, `gap_max_ms`. */
 const COMPARED = /(^|_)per_s$|(^|_)p\d+(_\d+)?_(ns|us|ms|s)$|^gap_(median|max)_ms$/;
 
 function figuresOf(trials: readonly RunTrial[]): string[] {
@@ -102,7 +104,7 @@ function figuresOf(trials: readonly RunTrial[]): string[] {
   return unique(names).filter((name) => COMPARED.test(name));
 }
 
-/** Those above 0: of nothing there is no ratio. */
+/** Returns only positive values, because a ratio to zero is undefined. */
 function valuesOf(trials: readonly RunTrial[], figure: string): number[] {
   return trials.map(({ figures }) => figures[figure]).filter((value) => value > 0);
 }
@@ -111,7 +113,7 @@ function describeRuns(folders: readonly string[], runs: readonly RunFile[]): str
   return runs.flatMap(({ machine, commit, trials, coreToCoreNs }, i) => {
     const source = commit === undefined ? [] : [`commit ${commit.slice(0, 10)}`];
     const ns = isCoreToCore(coreToCoreNs) ? `${Math.round(coreToCoreNs)} ns` : 'unknown';
-    const cores = `core to core ${ns}`;
+    const cores = `core-to-core latency ${ns}`;
     const measured = [count(trials.length, 'trial'), machine.date, ...source, machine.node, cores];
     return [`${'AB'[i]}: ${folders[i]}`, `   ${measured.join(', ')}`];
   });
@@ -124,8 +126,8 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   const apart = b.coreToCoreNs / a.coreToCoreNs;
   const isKnown = isCoreToCore(a.coreToCoreNs) && isCoreToCore(b.coreToCoreNs);
   if (isKnown && Math.max(apart, 1 / apart) > CORE_TO_CORE_FACTOR) {
-    const what = 'A word took more than twice as long from core to core in one as in the other';
-    found.push(`${what}: what threads do together differs for that reason alone.`);
+    const what = 'The core-to-core latency was more than twice as long in one run as in the other';
+    found.push(`${what}, which alone changes multi-threaded results.`);
   }
   const ofA = points.flatMap((point) => point.a);
   const ofB = points.flatMap((point) => point.b);
@@ -133,7 +135,7 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
   found.push(...trialWarnings('B', ofB, ofA), ...missing('B', points, (point) => point.b));
   if ([...ofA, ...ofB].some(isDisturbed)) {
     found.push(
-      'What others do during one run and not during the other shows as a difference, too.',
+      'Load from other processes during only one of the runs also shows up as a difference.',
     );
   }
   return found.length === 0 ? [] : ['', ...found.flatMap((line) => linesOf(line, WIDTH))];
@@ -149,18 +151,19 @@ function trialWarnings(
   others: readonly RunTrial[],
 ): string[] {
   const disturbed = trials.filter(isDisturbed);
-  // What both runs say, as which call was measured, tells nothing of a difference.
+  // Skip notes that both runs have, such as which call was measured: they explain no difference.
   const common = new Set(others.flatMap(({ notes = [] }) => notes));
   const notes = trials.flatMap(({ notes = [] }) => notes.find((one) => !common.has(one)) ?? []);
   const found: string[] = [];
   if (disturbed.length > 0) {
-    found.push(`In ${some(disturbed, run)} others took over 10 % of the machine.`);
+    found.push(`In ${some(disturbed, run)}, other processes used over 10 % of the CPU.`);
   }
-  if (notes.length > 0) found.push(`In ${some(notes, run)} there are notes, as: ${notes[0]}`);
+  if (notes.length > 0)
+    found.push(`There are notes in ${some(notes, run)}, for example: ${notes[0]}`);
   return found;
 }
 
-/** A percentile takes a number of operations, which one trial has and another one has not. */
+/** Warns of metrics that some trials lack. A high percentile exists only if a trial had enough operations. */
 function missing(
   run: string,
   points: readonly CommonPoint[],
@@ -174,7 +177,7 @@ function missing(
   });
   if (first.length === 0) return [];
   return [
-    `In ${some(first, run)} a figure is 0 or missing, and left out, as ${figureName(first[0])}.`,
+    `In ${some(first, run)}, a metric such as ${figureName(first[0])} is 0 or missing and was skipped.`,
   ];
 }
 
@@ -195,18 +198,18 @@ function describe(comparisons: readonly Comparison[], points: readonly CommonPoi
   const seen = comparisons.filter((one) => one.interval !== undefined && !isNone(one)).length;
   const known = comparisons.filter(({ interval }) => interval !== undefined).length;
   const summary = [
-    `${known} figures compared, ${seen} differ. Of equal ones, 1 in 20 seems to differ by chance.`,
+    `${known} metrics compared, ${seen} differ. By chance, 1 in 20 equal metrics appears to differ.`,
   ];
   if (known < comparisons.length) {
     const few = comparisons.length - known;
-    summary.push(`${few} have fewer than ${REPEATS_MIN} repeats: a ratio, which may be noise.`);
+    summary.push(`${few} have fewer than ${REPEATS_MIN} repeats, so their ratios may be noise.`);
   }
   const everywhere = showKnobs(points[0].point, (name) => !varying.includes(name));
-  const head = linesOf(`everywhere: ${everywhere}`, WIDTH);
+  const head = linesOf(`all points: ${everywhere}`, WIDTH);
   return [...(everywhere === '' ? [] : [...head, '']), ...tableLines(rows), '', ...summary];
 }
 
-/** The last column gets what is left of the width, on as many lines as it needs. */
+/** Formats the table. The last column is wrapped to the remaining width. */
 function tableLines(rows: readonly (readonly string[])[]): string[] {
   const isUsed = rows.some((row) => row[4] !== '');
   const heads = isUsed ? HEADS : HEADS.slice(0, 4);
@@ -242,7 +245,7 @@ function showRatio(one: Ratio): string {
   return isNone(one) ? `no difference seen (${range})` : `${twoDigits(ratio)} (${range})`;
 }
 
-/** Two decimals around 1, and never a 0 or 1.00 that is none. */
+/** Formats a ratio with two decimals, or with more where it would otherwise round to 0 or 1.00. */
 function twoDigits(ratio: number): string {
   if (ratio >= 100) return ratio.toFixed(0);
   if (ratio >= 10) return ratio.toFixed(1);

@@ -1,4 +1,4 @@
-/** Ratios of figures that are made up: how often they are right. */
+/** Checks on synthetic data how often the confidence interval contains the true ratio. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { randomNumbers } from '../harness/random.ts';
@@ -9,14 +9,14 @@ const ratios = suite('ratio');
 const RUNS = 10_000;
 const STEPS = 2 ** 30;
 
-/** In (0, 1), enough for all runs of a test. */
+/** Returns a generator of numbers in (0, 1), with a period that covers all runs of a test. */
 function madeUpNumbers(): () => number {
   const numbers = randomNumbers(26 * RUNS * 2, STEPS);
   let next = 0;
   return () => (numbers[next++ % numbers.length] + 0.5) / STEPS;
 }
 
-/** Around 1: of a normal distribution, by Box and Muller, on the logarithms. */
+/** Returns log-normally distributed values around 1, using the Box-Muller transform. */
 function madeUpFigures(random: () => number, count: number, spread: number): number[] {
   const normal = (): number =>
     Math.cos(2 * Math.PI * random()) * Math.sqrt(-2 * Math.log(random()));
@@ -28,7 +28,7 @@ for (const [ofA, ofB] of [
   [10, 10],
   [10, 3],
 ]) {
-  ratios(`hold the true one nineteen times in twenty with ${ofA} and ${ofB} repeats`, () => {
+  ratios(`contains the true ratio in about 95 % of runs with ${ofA} and ${ofB} repeats`, () => {
     const random = madeUpNumbers();
     let held = 0;
     for (let i = 0; i < RUNS; i++) {
@@ -39,7 +39,7 @@ for (const [ofA, ofB] of [
   });
 }
 
-ratios('hold the true one when now and then something else takes the machine', () => {
+ratios('contains the true ratio despite occasional outliers', () => {
   const random = madeUpNumbers();
   const values = (): number[] =>
     madeUpFigures(random, 3, 0.05).map((value) => value * (random() < 0.15 ? 1.3 : 1));
@@ -48,7 +48,7 @@ ratios('hold the true one when now and then something else takes the machine', (
   assert.ok(held > RUNS * 0.93, `${held} of ${RUNS}`);
 });
 
-ratios('tell a difference of 20 % from noise of 5 %', () => {
+ratios('detects a difference of 20 % under noise of 5 %', () => {
   const random = madeUpNumbers();
   let found = 0;
   for (let i = 0; i < RUNS; i++) {
@@ -59,8 +59,8 @@ ratios('tell a difference of 20 % from noise of 5 %', () => {
   assert.ok(found > RUNS * 0.9, `${found} of ${RUNS}`);
 });
 
-ratios("have the quantiles of Student's distribution", () => {
-  // From printed tables.
+ratios("computes the quantiles of Student's t-distribution", () => {
+  // Values from published tables.
   for (const [freedom, t] of [
     [2, 4.303],
     [4, 2.776],

@@ -1,28 +1,28 @@
 /**
- * How many times as much B is as A, from a few repeats of each.
+ * Estimates the ratio B/A and its confidence interval from a few repeats of each side.
  *
- * Welch's t-test on the logarithms: noise multiplies what a machine does, and one side may be noisier than
- * the other.
+ * The method is Welch's t-test on the logarithms, because noise is multiplicative and one side may be
+ * noisier than the other.
  */
 
-/** Of each side, for an interval. */
+/** A confidence interval needs at least this many repeats on each side. */
 export const REPEATS_MIN = 3;
 
-/** 97.5 % of a normal distribution lie below it. */
+/** The 97.5 % quantile of the standard normal distribution. */
 const NORMAL = 1.959964;
-/** Figures have three digits: repeats that are all the same still differ by less than that. */
+/** The minimum spread. Values have three digits, so identical repeats may still differ by up to this much. */
 const SPREAD_MIN = 0.001;
 
 export interface Ratio {
-  /** Geometric means. */
+  /** `a` and `b` are geometric means. */
   readonly a: number;
   readonly b: number;
   readonly ratio: number;
-  /** 95 % confidence; undefined with fewer than REPEATS_MIN repeats on a side. */
+  /** The 95 % confidence interval. Undefined if a side has fewer than REPEATS_MIN repeats. */
   readonly interval?: { readonly low: number; readonly high: number };
 }
 
-/** All values are above 0, and there is at least one on each side. */
+/** Each side must have at least one value, and all values must be positive. */
 export function ratioOf(a: readonly number[], b: readonly number[]): Ratio {
   const [ofA, ofB] = [a, b].map((values) => values.map(Math.log));
   const [meanA, meanB] = [meanOf(ofA), meanOf(ofB)];
@@ -48,8 +48,8 @@ function varianceOf(values: readonly number[], mean: number): number {
 }
 
 /**
- * 97.5 % of Student's distribution lie below it: the series of Fisher and Cornish (Abramowitz and Stegun,
- * 26.7.5), which is right to 1 % from 2 degrees of freedom on.
+ * Returns the 97.5 % quantile of Student's t-distribution. Uses the Cornish-Fisher expansion (Abramowitz
+ * and Stegun, 26.7.5), which is accurate to 1 % for two or more degrees of freedom.
  */
 export function studentT(freedom: number): number {
   const z = NORMAL;

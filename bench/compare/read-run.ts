@@ -1,4 +1,4 @@
-/** Reads the run.json of a folder that a sweep wrote, and refuses what is none. */
+/** Reads and validates the run.json in the folder of a sweep. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -15,20 +15,22 @@ export async function readRun(folder: string): Promise<RunFile> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const why = code === 'ENOENT' || code === 'ENOTDIR' ? 'it has no run.json' : `${code}`;
-    throw new UsageError(`${show(folder)} is no folder of a sweep: ${why}`);
+    throw new UsageError(`${show(folder)} is not the folder of a sweep: ${why}`);
   }
   const run = parse(text);
   if (!isObject(run)) throw new UsageError(`${path} is damaged: it is not a JSON object`);
   if (run.format !== RUN_FORMAT) {
     const found = run.format === undefined ? 'none' : show(run.format);
-    throw new UsageError(`${path} has another format: expected ${RUN_FORMAT}, found ${found}`);
+    throw new UsageError(
+      `${path} has an unsupported format: expected ${RUN_FORMAT}, found ${found}`,
+    );
   }
   const missing = whatIsMissing(run);
   if (missing !== undefined) throw new UsageError(`${path} is damaged: ${missing}`);
   return withAllKnobs(run as unknown as RunFile);
 }
 
-/** A knob that came later had its usual value before. */
+/** Fills in default values for the knobs that a run from an older version does not have. */
 async function withAllKnobs(run: RunFile): Promise<RunFile> {
   const workloads = await loadWorkloads();
   const points = run.points.map((point) => {
@@ -46,13 +48,14 @@ function parse(text: string): unknown {
   }
 }
 
-/** Of what a comparison looks at. */
+/** Checks the fields that a comparison reads. Returns the first problem, or undefined if there is none. */
 function whatIsMissing(run: Readonly<Record<string, unknown>>): string | undefined {
   const { machine, seconds, coreToCoreNs, points, trials } = run;
   if (!isObject(machine) || typeof machine.processor !== 'string' || !isNumber(machine.cores)) {
-    return 'it names no machine';
+    return 'its machine is missing';
   }
-  if (!isNumber(seconds) || !isNumber(coreToCoreNs)) return 'seconds or coreToCoreNs is no number';
+  if (!isNumber(seconds) || !isNumber(coreToCoreNs))
+    return 'seconds or coreToCoreNs is not a number';
   const isPoint = (one: unknown): boolean =>
     isObject(one) && typeof one.workload === 'string' && isObject(one.knobs);
   if (!Array.isArray(points) || !points.every(isPoint)) return 'its points cannot be read';

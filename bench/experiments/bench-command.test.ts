@@ -11,10 +11,10 @@ import { MEMORY_FOLDER_VARIABLE } from '../stores/memory-folder.ts';
 
 const CLI = fileURLToPath(new URL(`../tangolog${extname(import.meta.url)}`, import.meta.url));
 const END_MS_MAX = 20_000;
-/** Has files on the disk from its beginning to its end. */
+/** An experiment that has files on disk for its whole duration. */
 const ON_DISK = 'durable-set';
 
-/** The folder of a trial, in that of the command. */
+/** Matches a trial's folder inside the command's scratch folder. */
 const OF_A_TRIAL = /tangolog-trial-.*tangolog-trial-/;
 
 const bench = suite('bench command');
@@ -29,10 +29,10 @@ bench.before.each(() => {
 bench.after.each(() => rmSync(folder, { recursive: true }));
 
 inLongRun(bench)(
-  'keeps what has ended when all processes of a terminal are interrupted',
+  'retains finished results when the whole process group is interrupted',
   async () => {
     await interrupt(['random-read', ON_DISK, ON_DISK], (pid) => {
-      // Whatever happens to the command from now on.
+      // The results are already in the file before the signal.
       assert.equal(namesIn(json), ['random-read']);
       process.kill(-pid, 'SIGINT');
     });
@@ -40,15 +40,18 @@ inLongRun(bench)(
   },
 );
 
-inLongRun(bench)('leaves older results when it is ended before it has any', async () => {
-  writeFileSync(json, 'older ones');
-  await interrupt([ON_DISK, ON_DISK], (pid) => process.kill(pid, 'SIGTERM'));
-  assert.is(readFileSync(json, 'utf8'), 'older ones');
-});
+inLongRun(bench)(
+  'leaves an existing file unchanged if it is terminated before its first result',
+  async () => {
+    writeFileSync(json, 'older ones');
+    await interrupt([ON_DISK, ON_DISK], (pid) => process.kill(pid, 'SIGTERM'));
+    assert.is(readFileSync(json, 'utf8'), 'older ones');
+  },
+);
 
 bench.run();
 
-/** Interrupts it while an experiment has files on the disk, of which none may be left. */
+/** Interrupts the command while an experiment has files on disk, and checks that none remain. */
 async function interrupt(names: string[], kill: (pid: number) => unknown): Promise<void> {
   const scratch = join(folder, 'scratch');
   mkdirSync(scratch);

@@ -1,6 +1,6 @@
 /**
- * The `bench` command: runs experiments one after another, each in a fresh process, so that none
- * warms or pollutes the next, and prints a table for each.
+ * The `bench` command. Runs experiments in sequence and prints a table for each. Every experiment gets a
+ * new process, so that it cannot warm up or disturb the next one.
  */
 
 import { existsSync } from 'node:fs';
@@ -18,23 +18,23 @@ import type { ExperimentTask } from './experiment-worker.ts';
 import { experimentNamed, experiments } from './experiments.ts';
 
 const WORKER = new URL(`./experiment-worker${extname(import.meta.url)}`, import.meta.url);
-/** As a shell says it of a program that was interrupted. */
+/** The exit code that shells use for SIGINT. */
 const EXIT_INTERRUPTED = 130;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 
 export interface BenchOptions {
-  /** Only lists the experiments. */
+  /** List the experiments instead of running them. */
   readonly list?: boolean;
-  /** Small sizes, which show that things work; the figures mean little. */
+  /** Use small sizes for a smoke test. The results are not meaningful. */
   readonly quick?: boolean;
-  /** The file for the results: it has those of each experiment that has ended. */
+  /** A file to write the results to. It is updated after each experiment. */
   readonly json?: string;
 }
 
 /**
- * Runs the named experiments, or all of them. Resolves to the exit code: 0; 1 if an experiment failed (the
- * others still run); 130 after an interrupt; 2 if there is no experiment of that name or the file cannot be
- * written (nothing runs).
+ * Runs the named experiments, or all of them. Resolves to the exit code: 0 on success, 1 if an experiment
+ * failed (the others still run), 130 after an interrupt, and 2 if a name is unknown or the file is not
+ * writable (nothing runs).
  */
 export async function benchCommand(
   names: string[],
@@ -59,11 +59,11 @@ export async function benchCommand(
   const { json } = options;
   let isFile = false;
   try {
-    // Checked before the measurements, which take minutes.
+    // Check BEFORE the measurements, which take minutes.
     if (json !== undefined) isFile = await checkWritable(json);
   } catch (error) {
     const { message } = error as Error;
-    complain(`a file to write to was expected: json=${JSON.stringify(json)}: ${message}`);
+    complain(`cannot write the results: json=${JSON.stringify(json)}: ${message}`);
     return 2;
   }
   const chosen = names.length > 0 ? names : experiments.map(({ name }) => name);
@@ -78,10 +78,10 @@ export async function benchCommand(
   const tasks = chosen.map((name): ExperimentTask => ({ name, quick: options.quick ?? false }));
   const exitCode = await runAll(tasks, print, async (run) => {
     runs.push(run);
-    // A pipe takes one document, when all of it is there.
+    // A pipe cannot be rewritten, so it gets a single document at the end.
     if (json !== undefined && isFile) await write(json);
   });
-  // Older results are better than none.
+  // If the run was interrupted before its first result, do not overwrite older results.
   const hasNone = exitCode === EXIT_INTERRUPTED && runs.length === 0;
   if (json !== undefined && !(hasNone && existsSync(json))) {
     await write(json);
@@ -90,7 +90,10 @@ export async function benchCommand(
   return exitCode;
 }
 
-/** Rejects if it is not. Resolves to whether it is a file, which can be written again; leaves no new one. */
+/**
+ * Rejects if the path is not writable. Resolves to true for a regular file. Does not leave a new file
+ * behind.
+ */
 async function checkWritable(path: string): Promise<boolean> {
   const isNew = !existsSync(path);
   const opened = await open(path, 'a');
@@ -100,13 +103,13 @@ async function checkWritable(path: string): Promise<boolean> {
   return isFile;
 }
 
-/** Resolves to the exit code. An interrupt ends the experiment that runs, and leaves nothing of it behind. */
+/** Resolves to the exit code. An interrupt kills the running experiment and removes its files. */
 async function runAll(
   tasks: readonly ExperimentTask[],
   print: (text: string) => void,
   keep: (run: ExperimentRun) => Promise<void>,
 ): Promise<number> {
-  // A process that is killed does not clean up.
+  // This process owns the folders, because a killed process cannot clean up.
   using scratch = new ScratchFolders();
   const pool = new Tinypool({
     filename: WORKER.href,
@@ -118,7 +121,7 @@ async function runAll(
     env: scratch.environment as Record<string, string>,
   });
   let isInterrupted = false;
-  // run() rejects once the process of the experiment has ended. A second interrupt kills.
+  // `pool.run()` rejects once the experiment's process has exited. A second interrupt kills this process.
   const onInterrupt = (): void => {
     isInterrupted = true;
     void pool.destroy();
@@ -127,7 +130,7 @@ async function runAll(
   let exitCode = 0;
   try {
     for (const task of tasks) {
-      // Never two at once: they would disturb each other's measurements.
+      // Run one experiment at a time, so that they do not disturb each other.
       const ended = pool.run(task) as Promise<ExperimentRun>;
       const run = await ended.catch((error: unknown) => {
         if (!isInterrupted) print(`\n${task.name} failed: ${describeError(error)}`);
@@ -146,7 +149,7 @@ async function runAll(
   }
 }
 
-/** An error from another process is an object like an Error, but not an instance of it. */
+/** An error from another process has the fields of an Error, but is not an instance of Error. */
 function describeError(error: unknown): string {
   const { stack, message } = error as Partial<Error>;
   return stack ?? message ?? String(error);
@@ -164,7 +167,7 @@ function describeRun(run: ExperimentRun): string {
   return lines.join('\n');
 }
 
-/** The machine is described once, at the top. */
+/** Removes the machine from a run, because the document records it once at the top level. */
 function withoutMachine({ machine: _machine, ...run }: ExperimentRun): object {
   return run;
 }
@@ -174,5 +177,5 @@ function unknownName(name: string): string {
   const nearest = nearestWord(name, known);
   const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
   const list = known.join(', ');
-  return `an experiment was expected: name=${JSON.stringify(name)}${hint}\nknown: ${list}`;
+  return `unknown experiment: name=${JSON.stringify(name)}${hint}\nknown: ${list}`;
 }

@@ -1,4 +1,4 @@
-/** The pool's task: one experiment in a process that has run nothing else. */
+/** The task of the process pool: runs one experiment in a new process. */
 
 import { type ExperimentRun, runExperiment } from '../harness/experiment.ts';
 import { experimentNamed } from './experiments.ts';
@@ -8,11 +8,11 @@ export interface ExperimentTask {
   readonly quick: boolean;
 }
 
-// Without its pool, the results would be lost.
+// Exit if the parent is gone, because the results could not be delivered.
 process.once('disconnect', () => process.exit(1));
 
 export default async function runTask({ name, quick }: ExperimentTask): Promise<ExperimentRun> {
   const experiment = experimentNamed(name);
-  if (experiment === undefined) throw new Error(`an experiment was expected: name=${name}`);
+  if (experiment === undefined) throw new Error(`unknown experiment: name=${name}`);
   return await runExperiment(experiment, { quick });
 }

@@ -1,17 +1,17 @@
-/** Experiments on a light load in which a thread dies, again and again: how long each part of it takes. */
+/** Experiments that repeatedly kill a thread under a light load and time each phase of the recovery. */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import { noteTurns } from '../harness/experiment.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const LINKS: readonly LinkKind[] = ['mailbox', 'direct'];
-/** Appends a second: light, and steady. */
+/** Appends per second: a light, steady load. */
 const RATE = 5000;
-/** Sequencer, two units, an idle one. */
+/** One thread each for the sequencer and two storage units, and one idle thread. */
 const ACTOR_THREADS = 4;
 const LIMITS_NS = { sequencer: 10e6, unit: 30e6 } as const;
 
-/** One trial with some hundred deaths. */
+/** A single trial with a few hundred kills. */
 const TRIALS = {
   seconds: { quick: 0.5, full: 40 },
   repeats: { quick: 1, full: 1 },
@@ -24,7 +24,7 @@ interface Fault {
   readonly killEveryMs: number;
 }
 
-/** Each part has a histogram in the trials; by the name of the result. */
+/** Returns one row per phase. `parts` maps the name of each result to the trial's histogram for it. */
 function partsOf(
   { link, entries, killEveryMs }: Fault,
   kill: string,
@@ -36,15 +36,15 @@ function partsOf(
   return Object.entries(parts).map(([name, histogram]) => ({ name, ...one, histogram }));
 }
 
-/** Nothing dies with the sequencer, which is alone on its thread. */
+/** The sequencer is alone on its thread, so killing the thread affects no other actor. */
 export const failover = pointsExperiment({
   name: 'failover',
-  title: 'Sequencers that die, or are replaced, under a light load',
-  description: 'Time without an append, and its parts, over some hundred deaths and replacements.',
+  title: 'Sequencer failure and replacement under a light load',
+  description: 'The pause in appends and its phases, over a few hundred kills and replacements.',
   parameters: { ...TRIALS, entries: { quick: 3000, full: 1_000_000 } },
   rows({ entries, killEveryMs }, report) {
     noteTurns(report, ACTOR_THREADS);
-    report.note('The limit is the goal: 10 ms without service, as Tango reports.');
+    report.note('The limit is the 10 ms outage that the Tango paper reports.');
     return LINKS.flatMap((link) => {
       const fault = { link, entries, killEveryMs };
       const killed = { link, sequencer: 'killed', entries };
@@ -70,23 +70,22 @@ function withLimit(row: Row, limit: number): Row {
   return row.name === 'gap in appends' ? { ...row, limit } : row;
 }
 
-/** A spare takes part in later positions at once, and gets the earlier ones in the background. */
+/** A spare unit serves new positions immediately and copies the older entries in the background. */
 export const replaceUnit = pointsExperiment({
   name: 'replace-unit',
-  title: 'Storage units that die under a light load',
-  description:
-    'Time without an append, and until the chain is whole again, over some hundred deaths.',
+  title: 'Storage unit failure under a light load',
+  description: 'The pause in appends and the time to restore the chain, over a few hundred kills.',
   parameters: {
     ...TRIALS,
-    // Each spare copies all of them.
+    // The trial is longer, because each spare copies all entries.
     seconds: { quick: 0.5, full: 120 },
     entries: { quick: 2000, full: 100_000 },
   },
   rows({ entries, killEveryMs }, report) {
     noteTurns(report, ACTOR_THREADS);
     report.note(
-      'The limit is the goal: appends resume within 30 ms, as CORFU reports. What is copied is ' +
-        'timed from its first entry; the housekeeper looks for it ten times a second.',
+      'The limit is the 30 ms outage that the CORFU paper reports. Copying is timed from the ' +
+        'first copied entry; the housekeeper checks for entries to copy ten times per second.',
     );
     return LINKS.flatMap((link) => {
       const parameters = { link, entries };
@@ -103,11 +102,14 @@ export const replaceUnit = pointsExperiment({
   },
 });
 
-/** An append needs the whole chain, a read one replica. Without a death: a machine has gaps of its own. */
+/**
+ * An append needs the whole chain, and a read needs one replica. Runs without kills show the machine's own
+ * gaps.
+ */
 export const unitFailure = pointsExperiment({
   name: 'unit-failure',
-  title: 'A reader, and an appender, while a storage unit fails',
-  description: 'The rate of either, and its longest gap, with deaths and without one.',
+  title: 'Reads and appends while a storage unit fails',
+  description: 'The rate and the longest pause of reads and of appends, with and without kills.',
   parameters: {
     seconds: { quick: 0.5, full: 7 },
     repeats: { quick: 1, full: 1 },

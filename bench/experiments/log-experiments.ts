@@ -1,4 +1,4 @@
-/** Experiments on the log itself: appends on either link, reads and playback, each beside its limit. */
+/** Experiments on the log itself: appends on both links, reads and playback, each compared with a limit. */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Histogram } from '../../shared-memory/histogram.ts';
 import { noteTurns } from '../harness/experiment.ts';
@@ -12,22 +12,22 @@ import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const MIB = 2 ** 20;
 const REPLICAS = 2;
-/** Of postMessage, which needs none. */
+/** The postMessage benchmark does not use the ring, so any valid size will do. */
 const SMALLEST_RING_WORDS = 64;
-/** Token, head, tail. */
+/** An append makes one round trip for the token and one for each replica. */
 const ROUND_TRIPS = 1 + REPLICAS;
-/** From here on copying is what an append is made of. */
+/** From this payload size on, copying dominates the cost of an append. */
 const COPY_BYTES_MIN = 4096;
 const PAYLOAD_BYTES = { quick: [4096, 64], full: [4096, 64] } as const;
 const LIMIT_ROUNDS = { quick: { warmUp: 0, rounds: 1 }, full: { warmUp: 2, rounds: 5 } } as const;
 
 interface AppendLimits {
-  /** Appends a second that bare mailboxes would carry, by window. */
+  /** The appends per second that bare mailboxes could carry, by window. */
   readonly byWindow: ReadonlyMap<number, number>;
   readonly copyBytes: number;
 }
 
-/** `trips`: round trips of a round; a small number is for a quick run. */
+/** @param trips The round trips per round. A small number selects the rounds of a quick run. */
 async function measureAppendLimits(
   windows: readonly number[],
   trips: number,
@@ -54,7 +54,10 @@ interface Appends {
   readonly clients: number;
 }
 
-/** The rate beside the mailboxes' limit and, where it is much, what was copied beside memcpy. */
+/**
+ * Returns a row for the append rate and, for large entries, a row for the copy rate with memcpy as its
+ * limit.
+ */
 function appendRows(
   name: string,
   call: string,
@@ -79,7 +82,7 @@ function appendRows(
 export const appendThroughput = pointsExperiment({
   name: 'append-throughput',
   title: 'Appends to two replicas',
-  description: 'Callbacks, promises and blocking appends, beside bare mailboxes and memcpy.',
+  description: 'Callback, promise and blocking appends, compared with bare mailboxes and memcpy.',
   parameters: {
     payloadBytes: PAYLOAD_BYTES,
     windows: { quick: [1, 256], full: [1, 16, 64, 256] },
@@ -90,8 +93,8 @@ export const appendThroughput = pointsExperiment({
     const limits = await measureAppendLimits(windows, limitTrips);
     noteTurns(report, 1 + Math.max(...clients));
     report.note(
-      'The limit of appends/s is three round trips of one client through bare mailboxes; ' +
-        'that of B/s is memcpy.',
+      'The limit of appends/s is one client making three round trips through bare mailboxes; ' +
+        'the limit of B/s is memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
       const one = { link: 'mailbox', entryBytes, clients: 1 } as const;
@@ -124,11 +127,14 @@ export const appendThroughput = pointsExperiment({
   },
 });
 
-/** An append ends before its call returns, so a window is of promises, and of turns, alone. */
+/**
+ * A direct append completes before its call returns, so the window only affects promises and event-loop
+ * ticks.
+ */
 export const directAppendThroughput = pointsExperiment({
   name: 'direct-append-throughput',
   title: 'Appends to two replicas on the direct link',
-  description: 'Callbacks and promises, beside bare mailboxes and memcpy.',
+  description: 'Callback and promise appends, compared with bare mailboxes and memcpy.',
   parameters: {
     payloadBytes: PAYLOAD_BYTES,
     window: { quick: 256, full: 256 },
@@ -138,8 +144,8 @@ export const directAppendThroughput = pointsExperiment({
   async rows({ payloadBytes, window, clients, limitTrips }, report) {
     const limits = await measureAppendLimits([window], limitTrips);
     report.note(
-      'The limit of appends/s is three round trips through bare mailboxes, none of which is made here; ' +
-        'that of B/s is memcpy.',
+      'The limit of appends/s is three mailbox round trips, which the direct link does not make; ' +
+        'the limit of B/s is memcpy.',
     );
     return payloadBytes.flatMap((entryBytes) => {
       const one = { link: 'direct', entryBytes, window, clients: 1 } as const;
@@ -153,11 +159,11 @@ export const directAppendThroughput = pointsExperiment({
   },
 });
 
-/** On the direct link the client takes all three steps itself, while it blocks. */
+/** On the direct link, the client performs all three steps of an append itself. */
 export const appendLatency = pointsExperiment({
   name: 'append-latency',
   title: 'One append at a time',
-  description: 'Blocking, awaited and direct appends, beside bare mailboxes and postMessage.',
+  description: 'Latency of blocking and awaited appends, compared with mailboxes and postMessage.',
   parameters: {
     payloadBytes: { quick: [64, 4096], full: [64, 4096] },
     trips: { quick: 200, full: 500_000 },
@@ -194,7 +200,7 @@ async function measureMessages(count: number): Promise<Histogram> {
   return await recordWarm(count, (histogram, times) => pingMessages(peer, histogram, times));
 }
 
-/** By who serves the storage units. */
+/** The placements of the storage units, by the thread that serves them. */
 const PLACES = {
   "the clients' own": { link: 'direct', actorThreads: 1 },
   'one thread': { link: 'mailbox', actorThreads: 1 },
@@ -203,9 +209,8 @@ const PLACES = {
 
 export const coLocation = pointsExperiment({
   name: 'co-location',
-  title: 'Storage units on the threads of clients, and apart from them',
-  description:
-    'Appends where clients serve the units, where one thread does, and where each has its own.',
+  title: 'Placement of storage units on threads',
+  description: 'Appends with the units served by the clients, by one thread, or by a thread each.',
   parameters: {
     payloadBytes: { quick: 64, full: 64 },
     windows: { quick: [16], full: [1, 16, 256] },
@@ -233,18 +238,20 @@ export const coLocation = pointsExperiment({
   },
 });
 
-/** No message is sent: a complete position is read from shared memory alone. */
+/** A read of a complete position sends no message: it only accesses shared memory. */
 export const randomRead = pointsExperiment({
   name: 'random-read',
   title: 'Reads of random positions',
-  description: 'Complete entries read one-sided, beside copies of the same sizes.',
+  description: 'Reads of complete entries from shared memory, compared with plain copies.',
   parameters: {
     payloadBytes: { quick: [64, 4096], full: [64, 4096] },
     entries: { quick: [1000, 100], full: [1_500_000, 48_000] },
     copies: { quick: 2000, full: 500_000 },
   },
   async rows({ payloadBytes, entries, copies }, report) {
-    report.note('The limit is copies of the same sizes from random places into one place.');
+    report.note(
+      'The limit is plain copies of the same size from random offsets to a fixed offset.',
+    );
     const rows: Row[] = [];
     for (const [i, pieceBytes] of payloadBytes.entries()) {
       const pieces = entries[i];
@@ -259,18 +266,20 @@ export const randomRead = pointsExperiment({
   },
 });
 
-/** Of the results of `playback`. */
+/** The result names of `playback`, by the knob `by`. */
 const PLAYED_NAMES = {
   readnextSync: 'sync, readnextSync',
   playSync: 'sync, playSync',
   scan: 'entries()',
 } as const;
 
-/** Streams are played from their beginning: positions are learnt by backpointers, then read in order. */
+/**
+ * Plays streams from their start: follows the backpointers to find the positions, then reads them in order.
+ */
 export const playback = pointsExperiment({
   name: 'playback',
   title: 'Playing streams',
-  description: 'One stream alone and among others through the cursor, and a scan of the log.',
+  description: 'Playing one stream, alone and among others, and scanning the whole log.',
   parameters: {
     payloadBytes: { quick: 64, full: 64 },
     entries: { quick: 3000, full: 500_000 },
@@ -279,7 +288,7 @@ export const playback = pointsExperiment({
   async rows({ payloadBytes: entryBytes, entries, interleaved }, report) {
     const pieces = { pieceBytes: entryBytes, pieces: entries };
     const limit = await measurePieces(pieces, roundsOf(entries));
-    report.note('The limit is copies of as many payloads in order, into one place.');
+    report.note('The limit is plain copies of the same payloads, in order, to a fixed offset.');
     return [1, interleaved].flatMap((streams) =>
       PLAYED_BY.map(
         (by): Row => ({

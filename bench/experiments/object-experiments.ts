@@ -1,4 +1,4 @@
-/** Experiments on one object: read and written by several threads, beside other stores. */
+/** Experiments in which several threads read and write one object, compared with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,14 +11,14 @@ import { TrialFolder } from '../workloads/trial-log.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { type MeasuredPoint, pointsExperiment, type Row } from './points-experiment.ts';
 
-/** More than any thread writes. */
+/** A target rate that no thread reaches, so the writer runs at full speed. */
 const AS_FAST_AS_IT_CAN = 1e9;
-/** Calls between two looks at the clock, where a call may be as cheap as the look. */
+/** Reads per clock reading. A read can be as cheap as reading the clock. */
 const READS_AT_ONCE = 64;
 
 const pointOn = (knobs: Knobs): MeasuredPoint => ({ workload: 'objects', knobs });
 
-/** The same in the stores whose files threads share. */
+/** Returns the equivalent points for lmdb and SQLite, whose files the threads share. */
 function inFiles(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoint> {
   const { link: _ofTangolog, ...shared } = knobs;
   return {
@@ -27,11 +27,11 @@ function inFiles(knobs: Knobs, ofSqlite: Knobs = {}): Record<string, MeasuredPoi
   };
 }
 
-/** Every get is linearizable, those of the peers, too. */
+/** Every get is linearizable, in the peers as well. */
 export const objectGet = pointsExperiment({
   name: 'object-get',
   title: 'Linearizable reads of a view',
-  description: 'get() with nothing new and while another thread writes, beside lmdb and SQLite.',
+  description: 'get() with and without a concurrent writer, compared with lmdb and SQLite.',
   parameters: {
     keys: { quick: [1000], full: [1000, 100_000] },
     gets: { quick: 1000, full: 200_000 },
@@ -39,7 +39,7 @@ export const objectGet = pointsExperiment({
     writesAtOnce: { quick: 100, full: 100 },
   },
   async rows({ keys: all, gets, writesPerSecond, writesAtOnce }, report) {
-    report.note('The limit is Map.get in the same order, with two loads before each.');
+    report.note('The limit is Map.get with the same keys, preceded by two atomic loads.');
     const rows: Row[] = [];
     for (const keys of all) {
       const limit = await measureCheckedGets(randomNumbers(gets, keys), keys);
@@ -63,11 +63,11 @@ export const objectGet = pointsExperiment({
   },
 });
 
-/** Those of one turn are awaited together; lmdb and SQLite make one transaction of as many. */
+/** The sets of one event-loop tick are awaited together. lmdb and SQLite run them as one transaction. */
 export const objectSet = pointsExperiment({
   name: 'object-set',
   title: 'Blind sets',
-  description: 'Sets of a map, awaited once a turn, on both links, beside lmdb and SQLite.',
+  description: 'Map sets, awaited once per tick, on both links, compared with lmdb and SQLite.',
   parameters: {
     keys: { quick: 1000, full: 100_000 },
     links: { quick: ['direct', 'mailbox'], full: ['direct', 'mailbox'] },
@@ -76,7 +76,7 @@ export const objectSet = pointsExperiment({
   rows({ keys, links, setsPerTurn: all }) {
     return all.flatMap((setsPerTurn) => {
       const sets = { keys, writeRatio: 1, burst: setsPerTurn, call: 'promise' };
-      // One more operation, which is a get.
+      // Each burst ends with one get.
       const share = setsPerTurn / (setsPerTurn + 1);
       const thenGet = { ...sets, burst: setsPerTurn + 1, writeRatio: share };
       return links.flatMap((link): Row[] => {
@@ -99,14 +99,16 @@ export const objectSet = pointsExperiment({
 export const durableSet = pointsExperiment({
   name: 'durable-set',
   title: 'Sets on disk',
-  description: 'Sets that are on the disk, beside lmdb, SQLite and the disk alone.',
+  description: 'Durable sets, compared with lmdb, SQLite and the raw disk.',
   parameters: {
     keys: { quick: 1000, full: 100_000 },
     underWay: { quick: [1, 64], full: [1, 64, 1024] },
     syncs: { quick: 10, full: 1000 },
   },
   rows({ keys, underWay: all, syncs }, report) {
-    report.note('The limit is the disk alone: the same bytes, written and synced as often.');
+    report.note(
+      'The limit is the raw disk: a file that gets the same bytes and the same number of syncs.',
+    );
     const onDisk = { keys, writeRatio: 1, durability: 'disk' };
     const rows = all.flatMap((underWay) =>
       (underWay === 1 ? [true, false] : [false]).map((blocks): Row => {
@@ -116,7 +118,7 @@ export const durableSet = pointsExperiment({
           unit: 'sets/s',
           parameters: { underWay, blocks },
           ...pointOn(knobs),
-          // SQLite makes one after the other, however many there are.
+          // SQLite has only blocking calls, so its window is always 1.
           peers: inFiles(knobs, { window: 1 }),
           limit: ({ rate_per_s, syncs_per_s, sync_bytes }) =>
             (measureSyncs(Math.ceil(sync_bytes), syncs) * rate_per_s) / syncs_per_s,
@@ -137,13 +139,13 @@ export const durableSet = pointsExperiment({
   },
 });
 
-/** How often a second the disk takes as many bytes. Blocks. */
+/** Returns how many writes of `bytes` per second the disk completes if each is synced. Blocks. */
 function measureSyncs(bytes: number, syncs: number): number {
   using folder = new TrialFolder(tmpdir());
   const batch = new Uint8Array(bytes).fill(1);
   const file = openSync(join(folder.path, 'raw'), 'w+');
   try {
-    // As a journal that has its room.
+    // Preallocate the file, as the journal does.
     writeSync(file, new Uint8Array(bytes * syncs));
     fdatasyncSync(file);
     const startMs = performance.now();
@@ -157,7 +159,7 @@ function measureSyncs(bytes: number, syncs: number): number {
   }
 }
 
-/** Of the results, by what an entry of the log has. */
+/** The result names, by the content of a log entry. */
 const PLAYED_NAMES = {
   change: 'one change an entry',
   'hundred-changes': 'a hundred changes an entry',
@@ -186,11 +188,11 @@ export const objectPlayback = pointsExperiment({
     ),
 });
 
-/** A view at rest plays nothing. One that is read each millisecond takes its share of the cores. */
+/** An idle view plays nothing. A view that is read every millisecond competes for the cores. */
 export const objectViews = pointsExperiment({
   name: 'object-views',
-  title: 'What a view costs',
-  description: 'Sets of one thread while 0 to 4 others have the map open, at rest or read.',
+  title: 'The cost of additional views',
+  description: 'Sets of one thread while 0 to 4 other threads have the map open, idle or reading.',
   parameters: {
     keys: { quick: 100, full: 10_000 },
     setsPerTurn: { quick: 100, full: 100 },
@@ -213,13 +215,13 @@ export const objectViews = pointsExperiment({
   },
 });
 
-/** Of each reader, and of the writer, where both go by the clock. */
+/** The operations per second of each reader and of the writer when both are paced. */
 const BY_THE_CLOCK = 10_000;
 
 export const registerViews = pointsExperiment({
   name: 'register-views',
   title: 'A register with several views',
-  description: 'Reads of 1 to 8 threads while another one writes up to 40,000 times a second.',
+  description: 'Reads by 1 to 8 threads while another thread writes up to 40,000 times per second.',
   parameters: {
     writesPerSecond: { quick: [0, 10_000], full: [0, 1_000, 5_000, 10_000, 20_000, 40_000] },
     readers: { quick: [1], full: [1, 2, 4, 8] },
@@ -242,7 +244,7 @@ export const registerViews = pointsExperiment({
         name: 'read by the clock',
         unit: 'reads/s',
         parameters: { readers },
-        // One burst a millisecond.
+        // One burst per millisecond.
         ...pointOn({ ...reads, clients: readers, burst: 10, writesPerSecond: BY_THE_CLOCK }),
         rate: readers * BY_THE_CLOCK,
         limit: readers * BY_THE_CLOCK,
@@ -255,13 +257,13 @@ export const registerViews = pointsExperiment({
 interface ObjectCase {
   readonly object: ObjectKind;
   readonly knobs: Knobs;
-  /** Calls under way; 0: they block. */
+  /** The numbers of calls in flight. 0 selects blocking calls. */
   readonly windows: readonly number[];
   readonly row?: Pick<Row, 'factor' | 'figure'>;
 }
 
 const ALL = [0, 1, 64];
-/** Awaited one by one, a read is a read and a turn. */
+/** Reads skip a window of 1, which would only add the cost of an await to each read. */
 const OF_READS = [0, 64];
 const WRITES = { writeRatio: 1 };
 const READS = { writeRatio: 0 };
@@ -286,7 +288,7 @@ const CASES: Readonly<Record<string, ObjectCase>> = {
   'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL },
   'sorted map: range': { object: 'sorted-map', knobs: READS, windows: OF_READS },
   'lock: acquire, release': { object: 'lock', knobs: WRITES, windows: [0, 1] },
-  // Each waits for the other; with one more under way a thread would wait for itself.
+  // The two threads wait for each other. With a larger window, a thread would also wait for itself.
   'lock: handed on': { object: 'lock', knobs: { ...WRITES, clients: 2 }, windows: [1] },
   'counter: add': { object: 'counter', knobs: WRITES, windows: ALL },
   'counter: add, both': { object: 'counter', knobs: { ...WRITES, clients: 2 }, windows: ALL },
@@ -296,19 +298,19 @@ const CASES: Readonly<Record<string, ObjectCase>> = {
 
 export const objects = pointsExperiment({
   name: 'objects',
-  title: 'Every object beside its peers',
+  title: 'Every object type, compared with other stores',
   description: 'Set, list, queue, sorted map, lock, counter, register; lmdb, SQLite, postMessage.',
   parameters: {
     keys: { quick: 100, full: 10_000 },
-    /** 0: calls that block; a case without any of these has its first. */
+    /** 0 selects blocking calls. A case that supports none of these windows uses its own first window. */
     windows: { quick: [0], full: ALL },
     seconds: { quick: 0.01, full: 0.2 },
     repeats: { quick: 1, full: 2 },
   },
   rows({ keys, windows }, report) {
     report.note(
-      'A range is ten entries. Pushed and taken elements count once, when they are taken. ' +
-        'SQLite makes one transaction of 64 operations where others have as many under way.',
+      'A range has ten entries. A queue element counts once, when it is taken. ' +
+        'Where other stores have 64 operations in flight, SQLite runs 64 in one transaction.',
     );
     return Object.entries(CASES).flatMap(([name, { object, knobs, windows: own, row }]) => {
       const chosen = own.filter((window) => windows.some((one) => one === window));

@@ -48,7 +48,7 @@ async function run(values: object): Promise<{ results: Result[]; notes: string[]
 
 const TRIALS = {
   'in this process': { seconds: 0.02, repeats: 1 },
-  'in processes of their own': { seconds: 0.02, repeats: 2 },
+  'in separate processes': { seconds: 0.02, repeats: 2 },
 };
 
 for (const [how, values] of someOf(Object.entries(TRIALS), 1)) {

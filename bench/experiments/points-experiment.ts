@@ -1,8 +1,8 @@
 /**
- * An experiment made of points of workloads: each row of its results is one, with others beside it. They are
- * measured as a sweep measures them: every trial in a process of its own, all points in turn.
+ * Builds an experiment from points of workloads. Each result row is one point, optionally with peer points.
+ * The points are measured as in a sweep: every trial has its own process, and the points are interleaved.
  *
- *   rows ──▶ points, each once ──▶ trial, trial, trial … ──▶ rows with their figures
+ *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
 import hdr from 'hdr-histogram-js';
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -18,46 +18,49 @@ import { workloads } from '../workloads/workloads.ts';
 
 export interface MeasuredPoint {
   readonly workload: string;
-  /** Those that are not usual. */
+  /** The knobs that differ from their defaults. */
   readonly knobs: Knobs;
-  /** Operations per second, begun by the clock; absent: as fast as they go. */
+  /** The target rate in operations per second. If absent, the clients run at full speed. */
   readonly rate?: number;
 }
 
-/** What a row says of the trials of its point. */
+/** The metrics of a trial, by name. */
 type Figures = TrialResult['figures'];
 
 export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, MeasuredPoint {
-  /** By its name in results.csv; default: the rate, or the latency where the unit is `ns`. */
+  /**
+   * The metric to report, by its name in results.csv. Defaults to the rate, or to latency if the unit is
+   * `ns`.
+   */
   readonly figure?: string;
-  /** Of times, where it is not `latency`. */
+  /** The histogram to report if the unit is `ns`. Defaults to `latency`. */
   readonly histogram?: string;
-  /** The value is so many times the figure. */
+  /** The metric is multiplied by this factor. */
   readonly factor?: number;
-  /** In the unit of the row, or made from the medians of the figures. */
+  /** The limit in the row's unit, or a function that computes it from the median metrics. */
   readonly limit?: number | ((figures: Figures) => number | Promise<number>);
-  /** The same value of other points. One that cannot be measured here is left out. */
+  /** Points whose value is reported for comparison. A peer that cannot run on this machine is omitted. */
   readonly peers?: Readonly<Record<string, MeasuredPoint>>;
 }
 
-/** What each of these experiments has, beside parameters of its own. */
+/** The parameters that all these experiments have in addition to their own. */
 const TRIALS = {
-  /** Of a trial. */
+  /** The duration of a trial. */
   seconds: { quick: 0.03, full: 0.5 },
-  /** Trials of each point. */
+  /** Trials per point. */
   repeats: { quick: 1, full: 3 },
 } as const;
 
 type Own = Experiment['parameters'];
 
 export interface RowsPlan<P extends Own> extends Omit<Experiment<P>, 'run'> {
-  /** May add results that are no points, and limits. */
+  /** Returns the rows to measure. May also measure limits and add results of its own. */
   rows(values: ParameterValues<P>, report: Report): readonly Row[] | Promise<readonly Row[]>;
 }
 
 /**
- * A single trial that is shorter shows that things work, and measures nothing: it stays in this process, as
- * starting one takes longer.
+ * A single trial shorter than this is only a smoke test. It runs in this process, because starting a new
+ * process would take longer than the trial.
  */
 const MEASURED_SECONDS_MIN = 1;
 const QUICK_WARM_UP_MS = 5;
@@ -96,7 +99,7 @@ interface Measured {
   readonly trial: Pick<Trial, 'point' | 'rate'>;
 }
 
-/** The points of all rows, each once. */
+/** The distinct points of all rows, and their trials. */
 class Points {
   readonly #report: Report;
   readonly #refused = new Set<string>();
@@ -107,12 +110,14 @@ class Points {
     this.#report = report;
   }
 
-  /** Whether it can be measured here; a note says why it cannot. */
+  /**
+   * Adds a point. If the point cannot run on this machine, reports the reason in a note and returns false.
+   */
   add(one: MeasuredPoint): boolean {
     const key = keyOf(one);
     if (this.#points.has(key)) return true;
     const workload = workloads.find(({ name }) => name === one.workload);
-    if (workload === undefined) throw new Error(`there is no workload ${one.workload}`);
+    if (workload === undefined) throw new Error(`unknown workload: workload=${one.workload}`);
     const point = pointOf(workload, one.knobs);
     try {
       workload.check(point);
@@ -128,12 +133,12 @@ class Points {
     return true;
   }
 
-  /** What the reader of the figures has to know about them. */
+  /** Returns the merged notes of all trials. */
   notes(): readonly string[] {
     return sumUpNotes([...this.#trials.values()].flat());
   }
 
-  /** Undefined if it was left out, or has failed. */
+  /** Returns undefined if the point was omitted or all its trials failed. */
   trialsOf(one: MeasuredPoint): readonly TrialResult[] | undefined {
     return this.#trials.get(keyOf(one));
   }
@@ -143,7 +148,7 @@ class Points {
       const run = (long: number): Promise<TrialResult> =>
         workload.run({ ...trial, repeat: 1, seconds: long }, QUICK_WARM_UP_MS);
       let result = await run(seconds);
-      // A busy machine may let all of so short a trial pass.
+      // On a busy machine, such a short trial may complete no operation. Retry with longer trials.
       const isEmpty = (): boolean =>
         result.figures.count === 0 ||
         result.figures.rate_per_s === 0 ||
@@ -154,7 +159,7 @@ class Points {
     }
   }
 
-  /** A note says which trials have failed; rejects if all have, or once an interrupt has ended one. */
+  /** Runs all trials and reports failed ones in notes. Rejects if every trial fails or on an interrupt. */
   async measure(seconds: number, repeats: number): Promise<void> {
     const stop = new AbortController();
     const onInterrupt = (): void => stop.abort();
@@ -188,7 +193,7 @@ function keyOf({ workload, knobs, rate }: MeasuredPoint): string {
   return JSON.stringify([workload, knobs, rate]);
 }
 
-/** Whether the trial has got far enough for the row, which may count rare events such as deaths. */
+/** Returns true if the trial ran long enough to yield the row's value, which may count rare events. */
 function hasValue({ unit, figure, histogram = 'latency' }: Row, trial: TrialResult): boolean {
   if (figure === undefined) return histogram in trial.histograms;
   return unit === '%' || trial.figures[figure] > 0;
@@ -212,14 +217,18 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
   };
 }
 
-/** Of a time all trials together, of other figures the median, the least and the most of them. */
+/**
+ * For a latency, merges the histograms of all trials. For other metrics, uses their median, minimum and
+ * maximum.
+ */
 function figureOf(
   { name, unit, parameters, figure, histogram = 'latency', factor = 1 }: Row,
   trials: readonly TrialResult[],
 ): Pick<Result, 'value' | 'details'> {
   if (unit === 'ns' && figure === undefined) {
     const encoded = trials.flatMap(({ histograms }) => histograms[histogram] ?? []);
-    if (encoded.length === 0) throw new Error(`the trials were too short for: ${name}`);
+    if (encoded.length === 0)
+      throw new Error(`the trials were too short to yield a result: name=${name}`);
     const all = encoded.map((one) => hdr.decodeFromCompressedBase64(one));
     for (const other of all.slice(1)) all[0].add(other);
     const { value, details = {} } = latencyTail(name, all[0].totalCount, parameters, (percent) =>

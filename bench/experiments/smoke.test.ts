@@ -15,7 +15,7 @@ import { CASES } from './objects/growth-cases.ts';
 
 const smoke = suite('experiments');
 
-/** Longer than any of them takes beside a busy neighbour. */
+/** A deadline that every experiment meets, even on a busy machine. */
 const EXPERIMENT_MS_MAX = 180_000;
 
 const SWEPT = new Set([
@@ -28,7 +28,7 @@ const SWEPT = new Set([
   'underWay',
 ]);
 
-/** What each experiment tells, by result name. */
+/** The result names of each experiment. */
 const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'one-to-one-mailbox-throughput': ['mailbox', 'postMessage'],
   'ping-pong-mailbox-latency': ['mailboxes, spinning', 'postMessage', 'wait and notify'],
@@ -174,7 +174,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
   cluster: ETCD_VERSION === undefined ? [] : ['set'],
 };
 
-smoke('every file of an experiment is in the registry under its name', () => {
+smoke('registers every *.bench.ts file under its name', () => {
   const folder = fileURLToPath(new URL('.', import.meta.url));
   const files = readdirSync(folder, { recursive: true }).map((file) => basename(String(file)));
   const names = files.flatMap((file) => /^(.*)\.bench\.[jt]s$/.exec(file)?.[1] ?? []);
@@ -185,7 +185,7 @@ smoke('every file of an experiment is in the registry under its name', () => {
   assert.equal(Object.keys(RESULTS).sort(), experiments.map(({ name }) => name).sort());
 });
 
-smoke('runs a named experiment in a process of its own and writes JSON', async () => {
+smoke('runs a named experiment in its own process and writes JSON', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-bench-'));
   try {
     const json = join(folder, 'results.json');
@@ -207,20 +207,20 @@ smoke('lists the experiments without running any', async () => {
   for (const { name } of experiments) assert.ok(text.includes(name), name);
 });
 
-smoke('refuses an unknown name with the nearest known one', async () => {
+smoke('rejects an unknown name and suggests the closest one', async () => {
   const { code, text } = await command(['playback', 'random-raed'], { quick: true });
   assert.is(code, 2);
   assert.match(text, /name="random-raed" \(did you mean random-read\?\)/);
 });
 
-smoke('refuses a file it cannot write before anything runs', async () => {
+smoke('rejects an unwritable file before anything runs', async () => {
   const json = join(tmpdir(), 'no-such-folder', 'results.json');
   const { code, text } = await command(['playback'], { quick: true, json });
   assert.is(code, 2);
-  assert.match(text, /^a file to write to was expected/);
+  assert.match(text, /^cannot write the results/);
 });
 
-// On one core two threads that spin for each other measure the scheduler, for minutes.
+// Skip these on one core, where two threads that spin for each other would run for minutes.
 for (const experiment of availableParallelism() > 1 ? experiments : []) {
   inLongRun(smoke)(`${experiment.name} yields its results`, async () =>
     checkRun(await runQuickly(experiment)),
@@ -230,13 +230,13 @@ for (const experiment of availableParallelism() > 1 ? experiments : []) {
 smoke.run();
 
 async function runQuickly(experiment: Experiment): Promise<ExperimentRun> {
-  // Linux starts no process for one whose mapped memory exceeds the machine's: closed logs count until then.
+  // Linux cannot fork a process that maps more memory than exists, and closed logs count until collected.
   collectGarbage();
   const run = runExperiment(narrowed(experiment), { quick: true });
   return within(EXPERIMENT_MS_MAX, `the experiment ${experiment.name}`, run);
 }
 
-/** With the largest value of each sweep: other points run the same code, except at 0. */
+/** Reduces each swept parameter to its largest value. Other values run the same code, except for 0. */
 function narrowed(experiment: Experiment): Experiment {
   const parameters = Object.entries(experiment.parameters).map(([name, { quick, full }]) => {
     const isSweep = SWEPT.has(name) && Array.isArray(quick) && !quick.includes(0);
@@ -245,12 +245,12 @@ function narrowed(experiment: Experiment): Experiment {
   return { ...experiment, parameters: Object.fromEntries(parameters) };
 }
 
-/** No thresholds: a loaded machine is no failure. */
+/** Checks only that the results exist and are positive, because a busy machine must not fail the test. */
 function checkRun({ name, results }: ExperimentRun): void {
   assert.equal([...new Set(results.map((result) => result.name))].sort(), expected(name));
   for (const result of results) {
     const { value, limit = 1, ratio = 1, details = {}, peers = {} } = result;
-    // A share may be none at all.
+    // A percentage may be zero.
     if (result.unit === '%') assert.ok(value >= 0 && value <= 100, JSON.stringify(result));
     const figures = [result.unit === '%' ? 1 : value, limit, ratio];
     for (const figure of [...figures, ...Object.values(details), ...Object.values(peers)]) {

@@ -1,4 +1,4 @@
-/** Experiments on transactions by the number of threads, of keys, and by what the threads share. */
+/** Experiments on transactions, by the number of threads, the number of keys, and what the threads share. */
 import { availableParallelism } from 'node:os';
 import { noteTurns } from '../harness/experiment.ts';
 import { measureCoreToCore } from '../sweep/core-to-core.ts';
@@ -7,7 +7,7 @@ import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const pointOn = (knobs: Knobs) => ({ workload: 'transactions', knobs });
 
-/** The rate, with the peers' beside it, and the share that aborted. */
+/** Returns a row for the rate, with its peers, and a row for the abort percentage. */
 function rowsOf(name: string, parameters: Row['parameters'], knobs: Knobs): Row[] {
   const one = { parameters, ...pointOn(knobs) };
   const peers = {
@@ -25,7 +25,7 @@ const UPDATE = { reads: 0, writes: 0, updates: 1 };
 export const objectIncrement = pointsExperiment({
   name: 'object-increment',
   title: 'Read, modify, write',
-  description: 'Increments of a few keys by 1, 2 and 4 threads, beside lmdb and SQLite.',
+  description: 'Increments of a few keys by 1, 2 and 4 threads, compared with lmdb and SQLite.',
   parameters: {
     threads: { quick: [1, 2], full: [1, 2, 4] },
     keys: { quick: [1], full: [1, 16] },
@@ -41,16 +41,16 @@ export const objectIncrement = pointsExperiment({
   },
 });
 
-/** As in the paper (Tango, section 6.2). Aborted transactions run again until they commit, and count once. */
+/** The load of Tango, section 6.2. An aborted transaction is retried until it commits, and counts once. */
 export const objectTransactions = pointsExperiment({
   name: 'object-transactions',
   title: 'Transactions of three reads and three writes',
-  description: 'By number of keys, uniform and zipf, with the share that aborts.',
+  description: 'Transaction rate and abort percentage by the number of keys, uniform and zipf.',
   parameters: {
     threads: { quick: [2], full: [1, 2] },
     keys: { quick: [10, 1000], full: [10, 1000, 100_000, 1_000_000, 10_000_000] },
     distributions: { quick: ['uniform', 'zipf'], full: ['uniform', 'zipf'] },
-    // Each trial sets all keys before.
+    // Use few repeats, because each trial first sets all keys.
     repeats: { quick: 1, full: 2 },
   },
   rows: ({ threads: numbers, keys: all, distributions }) =>
@@ -65,29 +65,29 @@ export const objectTransactions = pointsExperiment({
     ),
 });
 
-/** By the name of the result, what each thread has for itself. */
+/** Maps each result name to the knob `objects`, which decides what the threads share. */
 const PLACES = {
   'maps of their own': 'own',
   'keys of their own': 'own-keys',
   'one key': 'shared',
 } as const;
 
-/** What a thread has not opened should cost it nothing (Tango, figure 10, left). */
+/** Objects that a thread has not opened should cost it nothing (Tango, figure 10, left). */
 export const objectThreads = pointsExperiment({
   name: 'object-threads',
   title: 'Transactions by the number of threads',
   description:
-    'Read-modify-write by 1, 2, 4 … threads in maps, in keys of their own, and in one key.',
+    'Read-modify-write by 1, 2, 4 … threads on separate maps, separate keys and one key.',
   parameters: { threads: { quick: [1, 2], full: [1, 2, 4, 8, 16] } },
   async rows({ threads }, report) {
     const cores = availableParallelism();
-    // Two at least: what they cost each other shows on one core as well.
+    // Always measure two threads, because their interference shows on one core as well.
     const numbers = threads.filter((number) => number <= Math.max(2, cores));
     const coreToCoreNs = Math.round(await measureCoreToCore());
     const word = { name: 'from one core to another', unit: 'ns', parameters: {} };
     report.add({ ...word, value: coreToCoreNs });
     if (numbers.length < threads.length) {
-      report.note(`This machine has ${cores} cores: more threads than that were not measured.`);
+      report.note(`This machine has ${cores} cores, so higher thread counts were skipped.`);
     }
     return Object.entries(PLACES).flatMap(([name, objects]) => {
       const knobs = { ...UPDATE, keys: 1, objects };
@@ -104,11 +104,11 @@ export const objectThreads = pointsExperiment({
   },
 });
 
-/** Most processes and threads do not live long enough for their code to be compiled. */
+/** Measures cold code, because most processes and threads exit before V8 has optimized theirs. */
 export const firstCalls = pointsExperiment({
   name: 'first-calls',
   title: 'The first second',
-  description: 'Transactions of a process or a thread that has just begun, beside lmdb and SQLite.',
+  description: 'The first transactions of a new process or thread, compared with lmdb and SQLite.',
   parameters: {
     calls: { quick: [1000], full: [1000, 10_000, 100_000] },
     repeats: { quick: 1, full: 5 },

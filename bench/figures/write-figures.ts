@@ -129,4 +129,3 @@ function show(
   const figure = selector.startsWith('@') ? peer : found;
   return figure === undefined ? undefined : humanise(figure, unit);
 }
-

@@ -1,4 +1,4 @@
-/** Appends with a fixed number of them under way: each one that ends begins the next. */
+/** Appends entries with a fixed number in flight: each completed append starts the next one. */
 import { TangoError } from '../../common/tango-error.ts';
 import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
@@ -7,19 +7,19 @@ import { pause } from '../../runtime/log/procedure.ts';
 import { decidedRunEnd } from '../../runtime/log/read.ts';
 import type { Completion } from '../../runtime/log/settled.ts';
 
-/** A log that is full waits for its units to reclaim what is trimmed. */
+/** How long to wait for the storage units to reclaim trimmed space when the log is full. */
 const FULL_PAUSE_MS = 0.1;
-/** Appends between two looks at how much there is to trim. */
+/** The number of appends between two checks for entries to trim. */
 const LOOK_EVERY = 64;
 
 export interface AppendPlan {
   readonly count: number;
-  /** Appends under way at once. */
+  /** The number of appends in flight. */
   readonly window: number;
   readonly payload: Uint8Array;
-  /** Append number i belongs to all of streams[i % streams.length]; absent: to none. */
+  /** Append i belongs to all streams in `streams[i % streams.length]`. By default it belongs to no stream. */
   readonly streams?: readonly (readonly number[])[];
-  /** Trims what is decided whenever this many positions are not trimmed; if absent, never. */
+  /** Trim the decided prefix whenever this many positions are untrimmed. By default, never trim. */
   readonly trimEvery?: number;
 }
 
@@ -28,7 +28,7 @@ interface Parts {
   readonly client: LogClient;
 }
 
-/** Returns once `count` appends are on every replica. Blocks; throws what an append ended with. */
+/** Blocks until `count` appends are on every replica. Throws the first error of an append. */
 export function appendAll({ link, client }: Parts, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);
   do {
@@ -39,20 +39,20 @@ export function appendAll({ link, client }: Parts, plan: AppendPlan): void {
 }
 
 /**
- * The position below which everything is decided now, and may be trimmed: a writer that is under way holds a
- * position at or above it.
+ * Returns the position below which every entry is decided and may be trimmed. Every write in flight is at
+ * or above this position.
  */
 export function decidedEnd(client: LogClient): number {
   const { sequencer } = client.memory;
   return decidedRunEnd(client, sequencer.decidedMark(), sequencer.tail());
 }
 
-/** Whether `trimEvery` positions or more wait to be trimmed; all threads count together. */
+/** Returns true if at least `trimEvery` positions are untrimmed, counting the appends of all threads. */
 export function isTrimDue({ memory }: LogClient, trimEvery: number): boolean {
   return memory.sequencer.tail() - memory.sequencer.trimMark() >= trimEvery;
 }
 
-/** One completion for all of them: nothing is allocated per append. */
+/** Serves as the completion of all appends, so that nothing is allocated per append. */
 class AppendWindow implements Completion<number> {
   error: unknown;
   readonly #client: LogClient;
@@ -72,7 +72,7 @@ class AppendWindow implements Completion<number> {
     this.#trimEvery = plan.trimEvery ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Nothing is under way, though there may be more to begin. */
+  /** True if nothing is in flight. There may still be appends to start. */
   get isResting(): boolean {
     return this.#ended === this.#begun && !this.#beginning && !this.#trimming && !this.#full;
   }
@@ -81,9 +81,9 @@ class AppendWindow implements Completion<number> {
     return this.isResting && this.#begun === this.#plan.count;
   }
 
-  /** As many as the window has room for. */
+  /** Starts appends until the window is full. */
   begin(): void {
-    // A direct append ends before it returns: the loop goes on, instead of one call within another.
+    // A direct append completes before it returns. Let the running loop continue instead of recursing.
     if (this.#beginning || this.#full) return;
     this.#beginning = true;
     const { count, window } = this.#plan;
@@ -107,7 +107,7 @@ class AppendWindow implements Completion<number> {
     this.error ??= error;
   }
 
-  /** A client that appends faster than the units reclaim becomes as fast as they are. */
+  /** Trims and pauses, which slows the client to the rate at which the units reclaim space. */
   #waitForRoom(): void {
     this.#begun--;
     if (this.#full) return;

@@ -9,13 +9,13 @@ import { Flight } from '../../shared-memory/flight.ts';
 
 const DRAIN_MS_MAX = 5000;
 
-/** A client of the log whose parts are open to view: completions without a promise, turns by hand. */
+/** A log client with its internals exposed. The caller can use callbacks and drive the link manually. */
 export interface AttachedLink extends AsyncDisposable {
   readonly link: MailboxLink;
   readonly client: LogClient;
 }
 
-/** Attaches the calling thread as `attach` does, with the parts in the caller's hands. */
+/** Attaches the calling thread as `attach` does, but returns the link and the client instead of a `Tango`. */
 export async function attachLink(
   handle: TangoHandle,
   kind: LinkKind = handle.link,

@@ -1,6 +1,6 @@
 /**
- * A log for experiments, and a second client of it on the calling thread whose parts are open to
- * view: completions without a promise, single requests, turns by hand.
+ * Opens a log for experiments, with a second client on the calling thread. That client's internals are
+ * exposed, so the caller can use callbacks, send single requests and drive the link manually.
  *
  *   calling thread ── tango.log ─────────▶ ┐
  *        └──────────── link · client ────▶ ┴ actor thread
@@ -17,20 +17,20 @@ import { appendAll } from './append-window.ts';
 import { type AttachedLink, attachLink } from './attached-link.ts';
 
 export const MIB = 2 ** 20;
-/** Bytes of a storage unit between two trims: what a log that is trimmed behind keeps. */
+/** The bytes per storage unit that a continuously trimmed log accumulates between two trims. */
 const TRIM_BYTES = 4 * MIB;
-/** In a small log, this part of what it holds. */
+/** A small log is trimmed at least this many times per capacity. */
 const TRIMS_PER_LOG = 8;
-/** A log is filled this far by an experiment that reads: the rest is for the log's own entries. */
+/** The fraction of a log that a read experiment fills. The rest is reserved for the log's own entries. */
 const FILLED_SHARE = 0.75;
 
 export interface BenchLog extends AttachedLink {
   readonly tango: Tango;
 }
 
-/** Opens a log; dispose of it before the next one. */
+/** Opens a log. Dispose of it before opening the next one. */
 export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
-  // Not above: client threads import this file too, and open nothing.
+  // Imported lazily, because client threads also import this file and never open a log.
   const { open } = await import('../../runtime/open.ts');
   const tango = await open(options);
   try {
@@ -50,7 +50,10 @@ export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
   }
 }
 
-/** Entries of that size that `log.append` may put into a chain. A log without a limit counts as 256 MiB. */
+/**
+ * Returns how many entries of this size `log.append` can put into a chain. An unlimited log counts as 256
+ * MiB.
+ */
 export function entriesMax(client: LogClient, payloadBytes: number, streams = 0): number {
   const { memory, space } = client;
   const { slots, chunks } = memory.unit(0);
@@ -60,27 +63,27 @@ export function entriesMax(client: LogClient, payloadBytes: number, streams = 0)
   return Math.floor(Math.min(allowed, chunks.count * Math.floor(chunks.chunkBytes / footprint)));
 }
 
-/** Appends after which a load that runs for ever trims what is decided. */
+/** Returns the number of appends after which a continuous load should trim the decided prefix. */
 export function entriesPerTrim(client: LogClient, payloadBytes: number, streams = 0): number {
   const footprint = entryFootprint(payloadBytes, streams, client.memory.sizes.backpointers);
   const most = entriesMax(client, payloadBytes, streams) / TRIMS_PER_LOG;
   return Math.max(1, Math.floor(Math.min(most, TRIM_BYTES / footprint)));
 }
 
-/** Trims all there is, written or not. Blocks. */
+/** Trims all positions up to the tail, whether they are written or not. Blocks. */
 export function trimEverything({ client, link }: AttachedLink): void {
   link.runSync(trimPrefix(client, client.memory.sequencer.tail()));
 }
 
-/** For the plan of appends, of which each belongs to the next one of these. */
+/** Returns a value for `AppendPlan.streams` that assigns appends to the streams round-robin. */
 export function inTurn(streams: readonly number[]): number[][] {
   return streams.length === 0 ? [[]] : streams.map((stream) => [stream]);
 }
 
 /**
- * Fills an empty log to three quarters with entries of `payloadBytes`, at most `limit`, and returns
- * how many there are. Positions 0 … n - 1 are complete, entries of the log's own among them. Entry
- * number i belongs to `streams[i % streams.length]`, to none when there are none. Blocks.
+ * Fills an empty log to three quarters, or with `limit` entries if that is less, and returns the number n
+ * of entries. Afterwards positions 0 … n - 1 are complete; some of them hold the log's own entries. Entry i
+ * belongs to `streams[i % streams.length]`, or to no stream if `streams` is empty. Blocks.
  */
 export function fillLog(
   bench: AttachedLink,

@@ -1,5 +1,5 @@
 /**
- * What an experiment is, and how one is run.
+ * The interface of an experiment, and the function that runs one.
  *
  *     const parameters = { records: { quick: 10_000, full: 1_000_000 } };
  *     export const experiment: Experiment<typeof parameters> = {
@@ -13,50 +13,50 @@ import { type Machine, readMachine } from '../../cli/text/machine.ts';
 
 export type ParameterValue = number | string | boolean | readonly number[] | readonly string[];
 
-/** Each parameter has a smoke value, for a run of about a second, and a full one. */
+/** Each parameter has a `quick` value, for a smoke test of about a second, and a `full` value. */
 export type Parameters = Readonly<
   Record<string, { readonly quick: ParameterValue; readonly full: ParameterValue }>
 >;
 
-/** The values of one run by parameter name. */
+/** The parameter values of one run, by name. */
 export type ParameterValues<P extends Parameters> = {
   readonly [Name in keyof P]: P[Name]['quick'] | P[Name]['full'];
 };
 
-/** One figure. */
+/** One measured value. */
 export interface Result {
   readonly name: string;
-  /** As `records/s` or `ns`. */
+  /** For example `records/s` or `ns`. */
   readonly unit: string;
   readonly value: number;
-  /** What this machine can do at most (limits.ts); in the same unit. */
+  /** The best value that this machine could reach (see limits.ts), in the same unit. */
   readonly limit?: number;
-  /** value / limit; filled in when there is a limit. */
+  /** `value / limit`. Filled in automatically if there is a limit. */
   readonly ratio?: number;
-  /** The parameters that tell this figure from its neighbours. */
+  /** The parameters that distinguish this result from others with the same name. */
   readonly parameters: Readonly<Record<string, ParameterValue>>;
-  /** Further figures of the same unit, as min and max, or p50 and p99. */
+  /** Additional values, such as min and max, or p50 and p99. */
   readonly details?: Readonly<Record<string, number>>;
-  /** Of the details, where the value is a ratio of theirs; default: the same unit. */
+  /** The unit of `details` if `value` is a ratio of them. Defaults to `unit`. */
   readonly detailsUnit?: string;
-  /** The same operation of others in this run, by their names; in the same unit. */
+  /** The values of other stores for the same operation in this run, by name and in the same unit. */
   readonly peers?: Readonly<Record<string, number>>;
 }
 
-/** Where an experiment puts what it finds. */
+/** Receives the results and notes of an experiment. */
 export interface Report {
   add(result: Result): void;
-  /** A sentence for the reader of the results. */
+  /** Adds a sentence that is printed below the results. */
   note(sentence: string): void;
 }
 
 export interface Experiment<P extends Parameters = Parameters> {
-  /** The file's name without `.bench.ts`. */
+  /** The name on the command line. For a `*.bench.ts` file, it must match the file's name. */
   readonly name: string;
   readonly title: string;
   readonly description: string;
   readonly parameters: P;
-  // A method, so that an experiment with named parameters is an Experiment, too.
+  // Declared as a method, so that an experiment with specific parameters is assignable to `Experiment`.
   run(parameters: ParameterValues<P>, report: Report): Promise<void>;
 }
 
@@ -71,7 +71,7 @@ export interface ExperimentRun {
   readonly seconds: number;
 }
 
-/** Runs an experiment with its quick or full parameters; rejects as the experiment does. */
+/** Runs an experiment with its quick or full parameters. Rejects if the experiment fails. */
 export async function runExperiment(
   experiment: Experiment,
   options: { readonly quick: boolean },
@@ -95,7 +95,7 @@ export async function runExperiment(
   return { name, title, quick: options.quick, parameters, machine, results, notes, seconds };
 }
 
-/** The quick or the full value of every parameter. */
+/** Returns the quick or the full value of every parameter. */
 export function chooseParameters(
   parameters: Parameters,
   quick: boolean,
@@ -105,14 +105,13 @@ export function chooseParameters(
   );
 }
 
-/** Tells the reader if so many threads are at work at once that there is no core for each of them. */
+/** Adds a note if the experiment runs more busy threads than the machine has cores. */
 export function noteTurns(
   report: Pick<Report, 'note'>,
   threads: number,
   cores = availableParallelism(),
 ): void {
-  if (threads > cores)
-    report.note(`Up to ${threads} threads take turns on ${count(cores, 'core')}.`);
+  if (threads > cores) report.note(`Up to ${threads} threads compete for ${count(cores, 'core')}.`);
 }
 
 function withRatio(result: Result): Result {

@@ -9,7 +9,7 @@ import { resultTable } from './result-table.ts';
 
 const harness = suite('bench harness');
 
-/** A clock that goes on by the given milliseconds at every second look. */
+/** Returns a clock that advances by the next element of `elapsedMs` at every second reading. */
 function clockOf(elapsedMs: readonly number[]): () => number {
   let looks = 0;
   let now = 1000;
@@ -20,13 +20,13 @@ function clockOf(elapsedMs: readonly number[]): () => number {
   };
 }
 
-harness('measures rates after the warm-up, and tells median, min and max', async () => {
+harness('reports the median, min and max rate of the rounds after the warm-up', async () => {
   const clock = clockOf([9999, 10, 20, 40]);
   const rate = await measureRate(() => 100, { warmUp: 1, rounds: 3 }, clock);
   assert.equal(rate, { median: 5000, min: 2500, max: 10_000, rounds: [10_000, 5000, 2500] });
 });
 
-harness('takes the mean of the middle two of an even count', () => {
+harness('averages the middle two values of an even count', () => {
   assert.equal(spreadOf([4, 1, 3, 2]), { median: 2.5, min: 1, max: 4 });
 });
 
@@ -40,18 +40,18 @@ harness('records latencies in nanoseconds', () => {
   assert.ok(Math.abs(max - 2000) < 1, `${max} is near 2000`);
 });
 
-/** 1 ms, 2 ms, and so on, the longest first. */
+/** Returns the times `count` ms down to 1 ms. */
 function timesMs(count: number): number[] {
   return Array.from({ length: count }, (_, i) => count - i);
 }
 
-harness('tells single events by rank', () => {
+harness('computes the percentiles of a few times by rank', () => {
   const { value, details } = latencySpread('gap', timesMs(1000), {});
   assert.is(value, 500e6);
   assert.equal(details, { p90: 900e6, p99: 990e6, max: 1000e6, count: 1000 });
 });
 
-harness('tells no percentile that ten values are not beyond', () => {
+harness('omits a percentile that has fewer than ten values above it', () => {
   const namesOf = (count: number): string[] => {
     const histogram = newHistogram();
     for (const ms of timesMs(count)) histogram.record(ms);
@@ -85,7 +85,7 @@ for (const [value, unit, text] of [
   });
 }
 
-harness('measures limits that are no nonsense', async () => {
+harness('measures plausible limits', async () => {
   const once = { warmUp: 0, rounds: 1 };
   assert.ok((await measureCopy(once)) > 1000);
   assert.ok((await measureCheckedGets(new Int32Array(1000), 10, once)) > 1000);
@@ -103,22 +103,22 @@ harness('aligns numbers right and words left', () => {
   assert.is(text, ['name     value', 'a          1 s', 'longer   100 s'].join('\n'));
 });
 
-harness('tells how many times as much as its peers a figure is', () => {
+harness('shows the ratio of a result to each peer', () => {
   const result = { name: 'get', unit: 'gets/s', value: 8e6, parameters: {} };
   const text = resultTable([{ ...result, peers: { lmdb: 2e6, other: 5e6 } }]);
   assert.is(text.split('\n')[1], 'get    8 M/s   lmdb 2 M/s (4 ×), other 5 M/s (1.60 ×)');
 });
 
-harness('shows the figures behind a ratio in a unit of their own', () => {
+harness('shows the details of a ratio in their own unit', () => {
   const details = { N: 1500, '10 N': 3000 };
   const result = { name: 'get', unit: '×', value: 2, parameters: {}, details, detailsUnit: 'ns' };
   assert.is(resultTable([result]).split('\n')[1], 'get      2 ×   N 1.50 µs, 10 N 3 µs');
 });
 
-harness('says when threads take turns', () => {
+harness('notes when there are more threads than cores', () => {
   const notes: string[] = [];
   for (const threads of [1, 2, 9]) noteTurns({ note: (one) => notes.push(one) }, threads, 2);
-  assert.equal(notes, ['Up to 9 threads take turns on 2 cores.']);
+  assert.equal(notes, ['Up to 9 threads compete for 2 cores.']);
 });
 
 harness('runs an experiment with its quick or its full parameters', async () => {

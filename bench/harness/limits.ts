@@ -1,6 +1,6 @@
 /**
- * What this machine can do at most, measured with nothing around it. A figure of the log beside its
- * limit says how much is left to gain; alone it says nothing.
+ * Measures the raw speed of this machine. Comparing a result with such a limit shows how much could be
+ * gained.
  */
 
 import { allocateUnit, UnitMemory, unitSizes } from '../../shared-memory/unit-memory.ts';
@@ -8,16 +8,16 @@ import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { measureRate, type Rounds } from './measure.ts';
 
 const PIECE_BYTES = 4096;
-/** Beyond the caches of most machines, so that the figure is that of memory. */
+/** Larger than the caches of most machines, so that the result is the speed of main memory. */
 const CYCLE_BYTES = 64 * 2 ** 20;
 
 const USUAL: Rounds = { warmUp: 1, rounds: 5 };
 
-/** Bytes a second. The first round touches the pages and is best left to the warm-up. */
+/** Resolves to the bytes copied per second. The first round faults in the pages, so use a warm-up round. */
 export async function measureCopy(rounds: Rounds = USUAL): Promise<number> {
   const source = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES)).fill(1);
   const target = new Uint8Array(new SharedArrayBuffer(CYCLE_BYTES));
-  // Views made beforehand: making one costs about as much as copying a page.
+  // Create the views in advance, because creating one costs about as much as copying a page.
   const pieces: Uint8Array[] = [];
   for (let offset = 0; offset < CYCLE_BYTES; offset += PIECE_BYTES) {
     pieces.push(source.subarray(offset, offset + PIECE_BYTES));
@@ -32,8 +32,8 @@ export async function measureCopy(rounds: Rounds = USUAL): Promise<number> {
 }
 
 /**
- * Map.get of number keys below `keys` in that order, each after two loads: what a read of a view that
- * is up to date cannot do without. Gets a second.
+ * Resolves to the gets per second of a plain Map with the numeric keys [0, keys), accessed in the given
+ * order. Each get follows two atomic loads, which is the minimum work for a read of an up-to-date view.
  */
 export async function measureCheckedGets(
   order: Int32Array,
@@ -54,30 +54,30 @@ export async function measureCheckedGets(
   return keepAlive((await measureRate(getMany, rounds)).median, sum);
 }
 
-/** Returns `value`; uses `sum`, so that the compiler cannot drop the work that made it. */
+/** Returns `value`. Uses `sum`, so that the compiler cannot eliminate the work that computed it. */
 function keepAlive(value: number, sum: number): number {
   return Number.isNaN(sum) ? Number.NaN : value;
 }
 
-/** Below it a loop over words is faster than a call of copyWithin. */
+/** Below this size, a loop over words is faster than a call of `copyWithin`. */
 const CALL_BYTES_MIN = 256;
 
 export interface CopyPlan {
-  /** A multiple of 4. */
+  /** Must be a multiple of 4. */
   readonly pieceBytes: number;
-  /** Pieces of the memory that is copied from. */
+  /** The number of pieces in the source memory. */
   readonly pieces: number;
-  /** Numbers of the pieces to copy in one round; all of them in order when absent. */
+  /** The indexes of the pieces to copy in one round. By default, all pieces are copied in order. */
   readonly order?: Int32Array;
 }
 
-/** Pieces a second of the best round, out of a SharedArrayBuffer, without allocating anything. */
+/** Resolves to the pieces copied per second from a SharedArrayBuffer in the best round. Allocates nothing. */
 export async function measurePieces(
   { pieceBytes, pieces, order }: CopyPlan,
   rounds: Rounds,
 ): Promise<number> {
   const end = pieces * pieceBytes;
-  // The target lies behind the pieces: within one buffer a copy needs no view of its source.
+  // The target follows the pieces in the same buffer, so a copy needs no view of its source.
   const buffer = new SharedArrayBuffer(end + pieceBytes);
   const bytes = new Uint8Array(buffer).fill(1);
   const words = new Int32Array(buffer);

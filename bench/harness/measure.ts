@@ -1,12 +1,12 @@
 /**
- * Rates and latencies. A rate is measured in several rounds after a warm-up and told as median, min
- * and max of the rounds, since a single figure hides what else the machine was doing.
+ * Measures rates and latencies. A rate is measured in several rounds after a warm-up and is reported as
+ * their median, minimum and maximum, because a single value hides disturbances.
  */
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 
 const NANOSECONDS_PER_MS = 1e6;
-/** Each with the values that it takes: ten of them are beyond it. */
+/** The reported percentiles, each with the sample count that puts ten samples above it. */
 const PERCENTILES = [
   ['p50', 50, 20],
   ['p90', 90, 100],
@@ -15,9 +15,9 @@ const PERCENTILES = [
 ] as const;
 
 export interface Rounds {
-  /** Rounds that are run first and forgotten. */
+  /** The number of initial rounds that are discarded. */
   readonly warmUp: number;
-  /** At least one. */
+  /** The number of measured rounds, at least 1. */
   readonly rounds: number;
 }
 
@@ -29,10 +29,10 @@ export interface Rate {
   readonly rounds: readonly number[];
 }
 
-/** Milliseconds since some fixed moment; never goes back. */
+/** A monotonic clock in milliseconds. */
 export type Clock = () => number;
 
-/** `round` does the work once and returns how many operations that was. */
+/** Measures the rate of `round`, which does the work once and returns its number of operations. */
 export async function measureRate(
   round: () => number | Promise<number>,
   { warmUp, rounds }: Rounds,
@@ -48,7 +48,7 @@ export async function measureRate(
   return { ...spreadOf(rates), rounds: rates };
 }
 
-/** Median (the mean of the middle two of an even count), min and max; `values` is not empty. */
+/** Returns the median, minimum and maximum of a non-empty list. An even count averages the middle two. */
 export function spreadOf(values: readonly number[]): { median: number; min: number; max: number } {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;
@@ -57,7 +57,7 @@ export function spreadOf(values: readonly number[]): { median: number; min: numb
   return { median, min: sorted[0], max: sorted[sorted.length - 1] };
 }
 
-/** Runs `operation` `count` times and records the nanoseconds each one takes. */
+/** Runs `operation` `count` times and records each duration in nanoseconds. */
 export function recordLatencies(
   histogram: Histogram,
   count: number,
@@ -71,7 +71,7 @@ export function recordLatencies(
   }
 }
 
-/** As recordLatencies, for an operation that ends with a promise. */
+/** The variant of `recordLatencies` for an async operation. */
 export async function recordLatenciesAsync(
   histogram: Histogram,
   count: number,
@@ -85,7 +85,7 @@ export async function recordLatenciesAsync(
   }
 }
 
-/** Runs `body` for a tenth of `count`, while its code is compiled, forgets that, and runs it in full. */
+/** Runs `body` with a tenth of `count` as a warm-up, and returns the histogram of a second, full run. */
 export async function recordWarm(
   count: number,
   body: (histogram: Histogram, count: number) => unknown,
@@ -97,7 +97,10 @@ export async function recordWarm(
   return histogram;
 }
 
-/** By name, as `p99.9`, those that so many values can tell: further out it is chance what is found. */
+/**
+ * Returns the percentiles that `count` samples support, by names such as `p99.9`. Higher ones would be
+ * noise.
+ */
 export function percentilesOf(
   count: number,
   valueAt: (percent: number) => number,
@@ -107,8 +110,8 @@ export function percentilesOf(
 }
 
 /**
- * The median of single times, and their tail: exact, for events of which there are some hundred at most. Two
- * moments that a late look could not tell apart are 1 ns from each other.
+ * Builds a latency result with exact percentiles from a list of up to a few hundred times. A time of zero,
+ * which occurs when one poll observes two events, is reported as 1 ns.
  */
 export function latencySpread(
   name: string,
@@ -125,18 +128,18 @@ export function latencySpread(
 
 type Labels = Readonly<Record<string, ParameterValue>>;
 
-/** The median as the value, min and max as details. `unit` as `records/s`. */
+/** Builds a result with the median as its value, and min and max as details. `unit` is like `records/s`. */
 export function rateResult(name: string, unit: string, rate: Rate, parameters: Labels): Result {
   const { median, min, max } = rate;
   return { name, unit, value: median, parameters, details: { min, max } };
 }
 
-/** The median as the value, the tail as details; nanoseconds. */
+/** Builds a result in nanoseconds, with the median as its value and the tail percentiles as details. */
 export function latencyResult(name: string, histogram: Histogram, parameters: Labels): Result {
   return latencyTail(name, histogram.count, parameters, (one) => histogram.percentile(one));
 }
 
-/** The same of `count` values, of which `valueAt` gives the percentiles. */
+/** Builds the same result as `latencyResult` from `count` samples whose percentiles `valueAt` returns. */
 export function latencyTail(
   name: string,
   count: number,

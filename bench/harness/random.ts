@@ -1,14 +1,14 @@
-/** Choices by chance, the same ones in each run. */
+/** Seeded random numbers and key distributions, so that every run makes the same choices. */
 
 export type Distribution = 'uniform' | 'zipf';
 
 const LIMIT = 2 ** 32;
-/** Marsaglia's xorshift stands still at 0, and seeds that are close to each other begin alike. */
+/** Scrambles the seed: xorshift is stuck at 0, and nearby seeds would start with similar numbers. */
 const SPREAD = 0x9e37_79b1;
-/** Of YCSB: key 0 gets about a tenth of 10,000 keys' load. */
+/** The exponent of YCSB. Among 10,000 keys, key 0 gets about a tenth of the load. */
 const ZIPF_EXPONENT = 0.99;
 
-/** Gives numbers in [0, 1). `seed`: another one for each client, from 0. */
+/** Returns a generator of numbers in [0, 1). Give each client a different non-negative `seed`. */
 export function randomOf(seed: number): () => number {
   let state = Math.imul(seed + 1, SPREAD);
   return () => {
@@ -19,7 +19,7 @@ export function randomOf(seed: number): () => number {
   };
 }
 
-/** Gives keys in [0, keys). */
+/** Returns a generator of keys in [0, keys). */
 export function keysOf(distribution: Distribution, keys: number, seed: number): () => number {
   const random = randomOf(seed);
   if (distribution === 'uniform') return () => Math.floor(random() * keys);
@@ -27,13 +27,15 @@ export function keysOf(distribution: Distribution, keys: number, seed: number): 
   return () => zipf(random());
 }
 
-/** `count` numbers in [0, limit). */
+/** Returns `count` integers in [0, limit). */
 export function randomNumbers(count: number, limit: number, seed = 0): Int32Array {
   const next = keysOf('uniform', limit, seed);
   return Int32Array.from({ length: count }, next);
 }
 
-/** From a number in [0, 1) to a key, the lower the likelier (Gray et al., SIGMOD 1994). */
+/**
+ * Returns a function that maps [0, 1) to zipf-distributed keys, 0 the likeliest (Gray et al., SIGMOD 1994).
+ */
 export function zipfOf(keys: number): (number: number) => number {
   const share = (key: number): number => (key + 1) ** -ZIPF_EXPONENT;
   let sum = 0;

@@ -1,8 +1,8 @@
-/** The results of an experiment as text for people. */
+/** Formats the results of an experiment for the terminal. */
 import { humanise, textTable } from '../../cli/text/table.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 
-/** The results of one experiment as a table; empty columns are left out. */
+/** Returns the results as a text table, without empty columns. */
 export function resultTable(results: readonly Result[]): string {
   const heads = ['name', 'value', 'limit', 'ratio', 'details', 'beside', 'parameters'];
   const rows = results.map((result) => [
@@ -27,7 +27,7 @@ function listDetails({ details = {}, unit, detailsUnit = unit }: Result): string
     .join(', ');
 }
 
-/** Each with how many times as much the value is. */
+/** Lists each peer's value and the ratio of the result to it. */
 function listPeers({ peers = {}, value, unit }: Result): string {
   return Object.entries(peers)
     .map(

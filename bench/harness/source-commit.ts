@@ -1,9 +1,9 @@
-/** The commit of the checkout in which this runs. */
+/** Finds the git commit of the running code. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-/** An object without it where there is no checkout. */
+/** Resolves to an empty object if the code is not in a checkout. */
 export async function commitOfSource(): Promise<{ commit?: string }> {
   const cwd = fileURLToPath(new URL('.', import.meta.url));
   try {

@@ -1,19 +1,19 @@
-/** Calls of one thread for a time, and at least one: blocking or with a number of them under way. */
+/** Loops that call a function for a given time. Every loop makes at least one call. */
 
-/** Calls between two looks at the clock, where a call may be as cheap as the look. */
+/** Blocking calls per clock reading. A call can be as cheap as reading the clock. */
 const LOOK_EVERY = 16;
 
 export interface CallsPlan {
   readonly ms: number;
-  /** Calls under way at once; default 1. */
+  /** The number of calls in flight. Defaults to 1. */
   readonly window?: number;
-  /** No more than that many, however fast; default: as many as there is time for. */
+  /** The maximum number of calls. By default, only the time limits them. */
   readonly callsMax?: number;
 }
 
 /**
- * Makes calls, numbered from 0, for that long: as soon as one has ended the next one begins. Resolves to
- * how many, once all of them have ended; rejects as the first one that does.
+ * Makes calls, numbered from 0, for `ms`. Each completed call starts the next one. Resolves to the number
+ * of calls once all have completed, and rejects with the first error.
  */
 export async function callFor(
   { ms, window = 1, callsMax = Number.POSITIVE_INFINITY }: CallsPlan,
@@ -28,7 +28,7 @@ export async function callFor(
   return calls;
 }
 
-/** As callFor, for calls that block. */
+/** The variant of `callFor` for blocking calls. */
 export function callForSync(
   { ms, callsMax = Number.POSITIVE_INFINITY }: CallsPlan,
   call: (number: number) => void,

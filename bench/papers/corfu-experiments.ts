@@ -5,7 +5,7 @@ import type { Knobs, PaperExperiment } from './paper-experiment.ts';
 const ENTRY = { entryBytes: 4096, replicas: 2 };
 const LINKS = ['direct', 'mailbox'] as const;
 
-/** Of the store that gets and puts several keys in a call. */
+/** The axes of the CORFU-Store results, which vary the number of keys per call. */
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
 const oneByOne: readonly Knobs[] = LINKS.flatMap((link) => [
@@ -18,24 +18,24 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C1',
     title: 'Latency of reads, appends and fills',
-    paper: 'Servers over TCP and UDP, with flash and with RAM, and an FPGA with flash of its own.',
-    here: 'Reads, appends and fills of one thread through memory; the model has the two servers over TCP.',
+    paper: 'Servers over TCP and UDP, with flash and with RAM, and an FPGA with its own flash.',
+    here: 'One thread reads, appends and fills through shared memory. The model covers the two TCP servers.',
     sweep: oneByOne,
     model: models.latencies,
   },
   {
     name: 'C2',
-    title: 'How latencies are distributed',
+    title: 'Distribution of latencies',
     paper:
-      'Histograms of reads, appends and fills, of a server and of an FPGA: all of them narrow.',
-    here: 'Histograms of reads, appends and fills of one thread through memory.',
+      'Histograms of reads, appends and fills on a server and on an FPGA. All of them are narrow.',
+    here: 'Histograms of the reads, appends and fills of one thread through shared memory.',
     sweep: oneByOne,
   },
   {
     name: 'C3',
     title: 'Throughput by storage units',
     paper: 'Reads and appends of 44 client processes, with 4 to 32 drives.',
-    here: 'Units share the memory of one machine, so more of them do not make it faster.',
+    here: 'All units share the memory of one machine, so adding units does not add throughput.',
     sweep: [4, 8, 16, 32].flatMap((units) => [
       { workload: 'append', knobs: { ...ENTRY, units, clients: 2, window: 16 } },
       { workload: 'read', knobs: { ...ENTRY, units, clients: 2, entries: 10_000 } },
@@ -45,20 +45,22 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C4',
     title: 'A storage unit fails under load',
-    paper: 'A reader and an appender for 35 s; a drive fails at 25 s, and clients wait for 1 s.',
+    paper:
+      'A reader and an appender run for 35 s. A drive fails at 25 s, and the clients wait for 1 s.',
     here:
-      'Two appenders, while the thread of a unit is killed every 100 ms; then an appender and a reader. ' +
-      'The others learn of a death at once.',
+      "Two appenders run while a unit's thread is killed every 100 ms; then an appender and a reader. " +
+      'Other threads detect a failure immediately.',
     sweep: [{ workload: 'failover', knobs: { kill: 'unit', clients: 2, killEveryMs: 100 } }],
     experiments: ['unit-failure'],
   },
   {
     name: 'C5',
-    title: 'Time of a reconfiguration',
-    paper: 'All 32 drives are sealed, then the projection is written to a file share, 25 ms of 30.',
+    title: 'Duration of a reconfiguration',
+    paper:
+      'All 32 drives are sealed. Writing the projection to a file share then takes 25 of the 30 ms.',
     here:
-      'Units are sealed and the next projection is installed, both in memory; then units die and are ' +
-      'replaced. The model has the seals by message, and no file share.',
+      'Units are sealed and the next projection is installed, both in memory; then units are killed and ' +
+      'replaced. The model covers sealing by message, but not the file share.',
     experiments: ['seal', 'replace-unit'],
     compared: [
       { names: ['seal', 'next projection'], x: 'units', y: 'latency_p50_us', parameter: 'units' },
@@ -67,9 +69,9 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   },
   {
     name: 'C6',
-    title: 'Time of a seal by storage units',
-    paper: 'Drives are sealed in parallel, from 4 to 32 of them.',
-    here: 'A seal is a word in shared memory, which one thread writes or asks another one to write.',
+    title: 'Duration of a seal by storage units',
+    paper: '4 to 32 drives are sealed in parallel.',
+    here: 'A seal is a word in shared memory. A thread writes it or asks another thread to write it.',
     experiments: ['seal'],
     compared: [{ names: ['seal'], x: 'units', y: 'latency_us', parameter: 'units' }],
     model: models.seals,
@@ -77,7 +79,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C7',
     title: 'CORFU-Store: multi-gets',
-    paper: 'Gets of 1 to 8 keys: the log limits its reads, so k keys take k times as long.',
+    paper: 'Gets of 1 to 8 keys. Log reads are the bottleneck, so k keys take k times as long.',
     here: 'The same store on threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-get', 'multi-get, reads'], ...BY_KEYS }],
@@ -87,7 +89,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     name: 'C8',
     title: 'CORFU-Store: multi-puts',
     paper:
-      'Puts of 1 to 8 keys, an append each and one to commit; first the map limits, then the log.',
+      'Puts of 1 to 8 keys, with one append per key and one to commit. The map limits small puts.',
     here: 'The same store on threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-put', 'multi-put, appends'], ...BY_KEYS }],
@@ -96,17 +98,19 @@ export const corfuExperiments: readonly PaperExperiment[] = [
   {
     name: 'C9',
     title: 'CORFU-SMR: replicas that execute all commands',
-    paper: 'Each of 1 to 14 replicas proposes 7,000 commands a second; one replica plays 70,000.',
-    here: 'Replicas are threads, and more of them than cores take turns.',
+    paper:
+      'Each of 1 to 14 replicas proposes 7,000 commands per second. One replica can play 70,000.',
+    here: 'Replicas are threads, which compete for the cores.',
     experiments: ['corfu-smr'],
     compared: [{ names: ['executed'], x: 'replicas', y: 'rate_per_s', parameter: 'replicas' }],
     model: models.replicas,
   },
   {
     name: 'C10',
-    title: 'Figures of the text',
-    paper: 'Tokens a second, multi-gets and multi-puts of 10 keys, recovery from a lost drive.',
-    here: 'The same, without wear and power, which threads do not have.',
+    title: 'Results stated in the text',
+    paper:
+      'Tokens per second, multi-gets and multi-puts of 10 keys, and recovery from a lost drive.',
+    here: 'The same, except for flash wear and power, which do not apply to threads.',
     experiments: ['token-throughput', 'corfu-store', 'replace-unit'],
     compared: [
       { names: ['tokens'], x: 'sequencers', y: 'rate_per_s' },

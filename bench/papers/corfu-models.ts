@@ -1,19 +1,19 @@
-/** What the model computes for the experiments of CORFU. */
+/** The modelled curves of the CORFU experiments. */
 import { commandRate } from './model/command-loads.ts';
 import { appendRate, latencyOf, sealLatency, tokenRate, UNDER_WAY } from './model/log-loads.ts';
 import { CORFU } from './model/parameters.ts';
 import { multiGetRate, multiPutRate } from './model/store-loads.ts';
 import type { Model } from './paper-experiment.ts';
 
-/** Client processes of the paper. */
+/** The number of client processes in the paper. */
 const CLIENTS = 44;
 const ALL = { units: 32, clients: CLIENTS };
-/** The second configuration of C1. */
+/** The second configuration of C1, a server that stores entries in RAM. */
 const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
 
-const ALONE = 'One operation, while nothing else happens.';
+const ALONE = 'One operation on an otherwise idle log.';
 const FULL =
-  `${CLIENTS} client processes, each with ${UNDER_WAY} operations under way; what is read is chosen at ` +
+  `${CLIENTS} client processes have ${UNDER_WAY} operations in flight each. Reads are spread at ` +
   'random.';
 
 export const seals: Model = {
@@ -58,7 +58,7 @@ const commands = (replicas: number): number =>
 
 export const replicas: Model = {
   parameters: CORFU,
-  load: 'Each replica proposes 7,000 commands a second, seven to an entry, and executes those of all.',
+  load: 'Each replica proposes 7,000 commands per second, seven per entry, and executes all commands.',
   series: [
     { series: 'commands, 7K from each replica', at: commands },
     { series: 'commands, at the limit of playback', at: commands },
@@ -67,7 +67,7 @@ export const replicas: Model = {
 
 export const ofTheText: Model = {
   parameters: CORFU,
-  load: `${FULL} A hole is filled while nothing else happens.`,
+  load: `${FULL} A hole is filled on an otherwise idle log.`,
   series: [
     { series: 'tokens, 2012', at: () => tokenRate(CLIENTS, CORFU) },
     { series: 'multi-get', at: (keys) => multiGetRate(ALL, keys, CORFU) },

@@ -1,11 +1,11 @@
-/** What the CORFU papers (NSDI 2012, TOCS 2013) measured, in the units that the names end with. */
+/** The results published in the CORFU papers (NSDI 2012, TOCS 2013). Each axis name ends with its unit. */
 import { type PaperSeries, readOff, type SeriesOf, stated } from './paper-series.ts';
 
 const SETUP =
   '32 Intel X25-V drives in 16 servers, mirrored across two racks, 11 client machines a rack with 44 ' +
   'client processes, 1 Gbps, 4 KB entries, SSD writes emulated';
 
-/** 1: server, TCP, flash. 2: server, TCP, RAM. 3: server, UDP, RAM. 4: FPGA, UDP, flash. */
+/** The x axis of C1 and C2, which numbers the paper's four hardware configurations. */
 const CONFIGURATION =
   'configuration (1 server TCP flash, 2 server TCP RAM, 3 server UDP RAM, 4 FPGA UDP flash)';
 const CONFIGURATIONS = [1, 2, 3, 4];
@@ -47,8 +47,8 @@ const throughput: readonly PaperSeries[] = [
 ];
 
 /**
- * A unit fails at 25 s, and the clients wait for 1 s before they replace it. Until then nothing is appended;
- * the reader's dip is too short to have a width.
+ * A unit fails at 25 s, and the clients wait for 1 s before they replace it. Nothing is appended during
+ * that second. The dip in the reader's rate is too short to have a visible width.
  */
 const reconfiguration: readonly PaperSeries[] = [
   readOff(
@@ -70,7 +70,8 @@ const reconfiguration: readonly PaperSeries[] = [
   ),
 ];
 
-const ofStore = (experiment: string, series: string): SeriesOf => of(experiment, series, 'keys', 'rate_per_s');
+const ofStore = (experiment: string, series: string): SeriesOf =>
+  of(experiment, series, 'keys', 'rate_per_s');
 
 const applications: readonly PaperSeries[] = [
   readOff(

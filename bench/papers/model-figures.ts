@@ -1,4 +1,4 @@
-/** What the model computes beside what the paper measured, and how well the two agree. */
+/** Computes the model's values, and compares them with the values in the papers. */
 
 import { humanise, textTable } from '../../cli/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
@@ -9,23 +9,23 @@ import { type PaperSeries, paperValues } from './paper-values.ts';
 
 export interface ModelFigure {
   readonly series: string;
-  /** As in paper-values.ts: the end of the name is the unit. */
+  /** An axis name from paper-values.ts, which ends with the unit. */
   readonly xName: string;
   readonly x: number;
   readonly yName: string;
-  /** undefined: the paper has no such curve. */
+  /** Undefined if the paper has no such curve. */
   readonly paper: number | undefined;
-  /** A parameter of the model comes from it: that the two agree says nothing. */
+  /** True if a model parameter was calibrated from this point, so that agreement here proves nothing. */
   readonly isGiven: boolean;
   readonly model: number;
 }
 
-/** A point of a curve that is not computed yet. */
+/** A point of a curve that has not been computed yet. */
 export interface PlannedFigure extends Omit<ModelFigure, 'model'> {
   readonly compute: () => number;
 }
 
-/** Throws if the papers lack a point: the definition is wrong. */
+/** Lists the points to compute. Throws if the definition names a series or point that the paper lacks. */
 export function planModel(
   { name }: PaperExperiment,
   { series }: Model,
@@ -45,12 +45,12 @@ export function planModel(
   });
 }
 
-/** Of a quick run: the first and the last. */
+/** Returns the first and the last element, which is all that a quick run uses. */
 export function endsOf<T>(all: readonly T[]): readonly T[] {
   return all.length > 2 ? [all[0], all[all.length - 1]] : all;
 }
 
-/** Each takes up to a few seconds; `begin` is told of it, and then the event loop has a turn. */
+/** Computes the points, which takes up to a few seconds each. Calls `begin` and yields before each point. */
 export async function computeModel(
   planned: readonly PlannedFigure[],
   begin: (label: string) => void = () => {},
@@ -70,7 +70,7 @@ function seriesOf(experiment: string, series: string): PaperSeries {
   return found;
 }
 
-/** The middle of a range. */
+/** Returns the paper's value at `x`, or the midpoint if the paper gives a range. */
 function valueAt({ experiment, series, points }: PaperSeries, x: number): number {
   const ys = points.filter(([px]) => px === x).map(([, y]) => y);
   if (ys.length === 0) throw new Error(`${experiment}, ${series}, has no point at ${x}`);
@@ -96,24 +96,24 @@ function agreementOf(figure: ModelFigure): string {
   const { paper, model, isGiven } = figure;
   if (paper === undefined) return '';
   const isKept = keepsLimit(figure);
-  // That it has not quite what it was made from is no news of the model.
+  // A calibration point is not a prediction, so a slight miss of its limit is not reported.
   if (isKept !== undefined && isGiven) return 'given';
-  if (isKept !== undefined) return isKept ? 'kept' : 'not kept';
+  if (isKept !== undefined) return isKept ? 'met' : 'not met';
   return ratioOf(model / paper) + (isGiven ? ', given' : '');
 }
 
-/** undefined: what the paper has is no limit. */
+/** Returns whether the model meets the paper's bound, or undefined if the paper's value is not a bound. */
 function keepsLimit({ series, paper = 0, model }: ModelFigure): boolean | undefined {
   if (/(less than|at most)$/.test(series)) return model <= paper;
   return series.endsWith('more than') ? model >= paper : undefined;
 }
 
-/** `configuration (1 server …)` is explained where the paper is. */
+/** Formats an axis name as a column heading, without an explanation in parentheses. */
 function headOf(name: string): string {
   return name.split(' (', 1)[0].replaceAll('_', ' ');
 }
 
-/** `8 clients`, `1 client`. */
+/** Formats a point's x value, such as `8 clients` or `1 client`. */
 function placeOf({ x, xName }: Pick<ModelFigure, 'x' | 'xName'>): string {
   const head = headOf(xName);
   return `${x} ${x === 1 ? head.replace(/s$/, '') : head}`;
@@ -126,12 +126,12 @@ function show(value: number, name: string): string {
 }
 
 /**
- * How far the model is from the paper, curve by curve. The worst point is the one whose ratio is furthest
- * from 1, up or down. Limits have no ratio, and points that have given a parameter do not count.
+ * Summarizes the fit of the model, curve by curve. The worst point is the point whose ratio is furthest
+ * from 1 in either direction. Bounds have no ratio, and calibration points are excluded.
  */
 export function describeFit(figures: readonly ModelFigure[]): string {
   const all = figures.filter(({ paper }) => paper !== undefined);
-  if (all.length === 0) return 'The paper has no figures to compare these with.';
+  if (all.length === 0) return 'The paper has no values to compare these with.';
   const given = all.filter(({ isGiven }) => isGiven).length;
   const kept = all.flatMap((figure) => (figure.isGiven ? [] : (keepsLimit(figure) ?? [])));
   const others = all.filter((figure) => keepsLimit(figure) === undefined);
@@ -143,13 +143,13 @@ export function describeFit(figures: readonly ModelFigure[]): string {
   }
   if (kept.length > 0) {
     const within = kept.filter((isKept) => isKept).length;
-    lines.push(`The model keeps ${within} of ${kept.length} limits that the paper gives.`);
+    lines.push(`The model meets ${within} of the paper's ${kept.length} bounds.`);
   }
-  if (given > 0) lines.push(`Parameters come from ${countOf(given)}, marked as given.`);
+  if (given > 0) lines.push(`Parameters are calibrated from ${countOf(given)}, marked as given.`);
   return lines.join('\n');
 }
 
-/** Model by paper, of each point that tells something: it is no limit, and gave no parameter. */
+/** Returns the ratio of model to paper for each point that is neither a bound nor a calibration point. */
 export function ratiosOf(figures: readonly ModelFigure[]): number[] {
   return figures.flatMap((one) => {
     const { paper, model, isGiven } = one;
@@ -177,7 +177,7 @@ function ratioOf(ratio: number): string {
   return ratio.toFixed(2);
 }
 
-/** Each with where it comes from. */
+/** Lists the model's parameters with their sources. */
 export function parameterTable(parameters: ModelParameters): string {
   const origins = ORIGINS.get(parameters);
   return textTable(
@@ -188,7 +188,7 @@ export function parameterTable(parameters: ModelParameters): string {
   );
 }
 
-/** By RFC 4180, as results.csv. */
+/** Formats the values as RFC 4180 CSV, like results.csv. */
 export function modelCsv(experiment: string, figures: readonly ModelFigure[]): string {
   const heads = ['experiment', 'series', 'x_name', 'x', 'y_name', 'paper', 'model', 'given'];
   const rows = figures.map((one) => [

@@ -1,33 +1,33 @@
-/** What an experiment of a paper is here: real threads, or the model, or both. */
+/** The definition of a paper's experiment, which is measured on real threads, modelled, or both. */
 import type { KnobValue } from '../sweep/trial.ts';
 import type { ModelParameters } from './model/parameters.ts';
 
 export interface PaperExperiment {
-  /** `T5`. */
+  /** For example `T5`. */
   readonly name: string;
   readonly title: string;
-  /** Sentences for the reader: what the paper did, and how this differs from it. */
+  /** Sentences that describe the paper's setup (`paper`) and how this experiment differs (`here`). */
   readonly paper: string;
   readonly here: string;
-  /** Points of a sweep; knobs that are not named have their usual values. */
+  /** The points of a sweep. Knobs that are not listed have their default values. */
   readonly sweep?: readonly Knobs[];
-  /** Experiments of the bench that measure it. */
+  /** The names of the `bench` experiments to run. */
   readonly experiments?: readonly string[];
-  /** Those of their results that the paper or the model has, too. */
+  /** The results of those experiments that have a counterpart in the paper or the model. */
   readonly compared?: readonly ComparedResults[];
   readonly model?: Model;
-  /** What needs no measurement: the constants of this log beside those of the paper. */
+  /** Returns constants of this implementation, with the paper's values. They need no measurement. */
   readonly constants?: () => readonly Constant[];
 }
 
-/** Results of an experiment that belong into a plot of the paper. */
+/** Selects the results of an experiment that belong in one of the paper's plots. */
 export interface ComparedResults {
-  /** `multi-get`. */
+  /** Result names, such as `multi-get`. */
   readonly names: readonly string[];
-  /** The axes of the plot, as in paper-values.ts. */
+  /** The axes of the plot, named as in paper-values.ts. */
   readonly x: string;
   readonly y: string;
-  /** The parameter of the results that is x; undefined: they have none. */
+  /** The result parameter that supplies x. Undefined if the results have no such parameter. */
   readonly parameter?: string;
 }
 
@@ -38,27 +38,27 @@ export interface Knobs {
 
 export interface Model {
   readonly parameters: ModelParameters;
-  /** A sentence: what is under way, and which keys are chosen. */
+  /** A sentence that describes the load: the operations in flight and the choice of keys. */
   readonly load: string;
   readonly series: readonly ModelSeries[];
 }
 
-/** A curve of the paper, computed at the paper's own points, or one that the paper does not have. */
+/** A curve to compute: either one of the paper's curves at the paper's points, or an additional curve. */
 export type ModelSeries = PaperCurve | OwnCurve;
 
 interface PaperCurve {
-  /** The name that it has in paper-values.ts. */
+  /** The name of the series in paper-values.ts. */
   readonly series: string;
-  /** What tells it from another curve of the same series. */
+  /** Distinguishes several modelled curves for the same series. */
   readonly variant?: string;
-  /** Some of the paper's points; default: all of them. */
+  /** A subset of the paper's x values. Defaults to all of them. */
   readonly xs?: readonly number[];
   readonly at: (x: number) => number;
 }
 
 interface OwnCurve extends PaperCurve {
   readonly xs: readonly number[];
-  /** Their names, as in paper-values.ts. */
+  /** The names of the axes, in the style of paper-values.ts. */
   readonly own: { readonly x: string; readonly y: string };
 }
 

@@ -1,4 +1,4 @@
-/** All experiments of the papers, and how one is found. */
+/** The registry of the papers' experiments. */
 
 import { UsageError } from '../../cli/text/option-values.ts';
 import { show } from '../../common/arguments.ts';
@@ -11,7 +11,7 @@ export const paperExperiments: readonly PaperExperiment[] = [
   ...tangoExperiments,
 ];
 
-/** In capitals or not. Throws UsageError. */
+/** Finds an experiment by name, ignoring case. Throws a UsageError if there is none. */
 export function paperExperiment(name: string): PaperExperiment {
   const wanted = name.toUpperCase();
   const found = paperExperiments.find((one) => one.name === wanted);

@@ -1,39 +1,39 @@
-/** The shape of what a paper measured: a curve, or a single figure of its text. */
+/** The type of a paper's published results: a curve, or a single value from its text. */
 
 export interface PaperSeries {
-  /** `T5`. */
+  /** For example `T5`. */
   readonly experiment: string;
-  /** Where it ends in `less than`, `at most` or `more than`, its values are limits. */
+  /** If the name ends in `less than`, `at most` or `more than`, the values are bounds. */
   readonly series: string;
   /**
-   * A knob or a figure, named as in results.csv where there is one (`clients`, `rate_per_s`). The end of the
-   * name is the unit.
+   * A knob or a metric, named as in results.csv if it occurs there (`clients`, `rate_per_s`). The name ends
+   * with the unit.
    */
   readonly x: string;
   readonly y: string;
   readonly setup: string;
-  /** Read off a plot, and so as exact as a ruler; otherwise the text of the paper has it. */
+  /** True if the values were read from a plot and are approximate. Otherwise the paper's text states them. */
   readonly isReadOff: boolean;
-  /** In the order of x. Points of the same x are the ends of a range, or a sudden change. */
+  /** Sorted by x. Points with the same x mark the ends of a range or a sudden change. */
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
-/** What a file of values says once for all series of an experiment. */
+/** The description of a series, without its values. */
 export type SeriesOf = Omit<PaperSeries, 'points' | 'isReadOff'>;
 
-/** Values read off a plot. */
+/** Creates a series from values that were read from a plot. */
 export function readOff(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
   return { ...of, isReadOff: true, points: pair(xs, ys) };
 }
 
-/** Values that the text of the paper states. */
+/** Creates a series from values that the paper's text states. */
 export function stated(of: SeriesOf, xs: readonly number[], ys: readonly number[]): PaperSeries {
   return { ...of, isReadOff: false, points: pair(xs, ys) };
 }
 
 function pair(xs: readonly number[], ys: readonly number[]): (readonly [number, number])[] {
   if (xs.length !== ys.length) {
-    throw new RangeError(`a y for each x was expected: xs=${xs.length}, ys=${ys.length}`);
+    throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
   }
   return xs.map((x, index) => [x, ys[index]]);
 }

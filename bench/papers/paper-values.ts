@@ -1,6 +1,6 @@
 /**
- * What the papers measured, as data: a report shows it beside our figures. `C…` is CORFU, `T…` is Tango, and
- * the numbers are those of the experiments in docs/internals/papers.md.
+ * The papers' published results, which reports show next to local results. `C…` is CORFU and `T…` is Tango.
+ * The experiments are numbered as in docs/internals/papers.md.
  */
 import { corfuValues } from './corfu-values.ts';
 import type { PaperSeries } from './paper-series.ts';

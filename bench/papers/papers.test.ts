@@ -26,10 +26,10 @@ async function refusal(call: () => unknown): Promise<UsageError> {
     if (error instanceof UsageError) return error;
     throw error;
   }
-  throw new Error('it was not refused');
+  throw new Error('the call did not throw');
 }
 
-papers('has every experiment of the papers, and something to show for each', () => {
+papers('defines every experiment of the papers, each with something to show', () => {
   assert.equal(
     paperExperiments.map(({ name }) => name),
     NAMES,
@@ -40,15 +40,18 @@ papers('has every experiment of the papers, and something to show for each', () 
   }
 });
 
-papers('has values for all but the namenode, which was never measured', () => {
-  const measured = new Set(paperValues.map(({ experiment }) => experiment));
-  assert.equal(
-    NAMES.filter((name) => !measured.has(name)),
-    ['T13'],
-  );
-});
+papers(
+  'has published values for every experiment except T13, which the paper did not measure',
+  () => {
+    const measured = new Set(paperValues.map(({ experiment }) => experiment));
+    assert.equal(
+      NAMES.filter((name) => !measured.has(name)),
+      ['T13'],
+    );
+  },
+);
 
-papers('has curves in the order of x, each once, with numbers that can be measured', () => {
+papers('has unique curves that are sorted by x and have known units', () => {
   const seen = new Set<string>();
   for (const { experiment, series, x, y, setup, points } of paperValues) {
     const name = `${experiment} ${series} ${x} ${y}`;
@@ -62,7 +65,7 @@ papers('has curves in the order of x, each once, with numbers that can be measur
   }
 });
 
-papers('models points that the papers have', () => {
+papers('models only points that the papers have', () => {
   for (const experiment of paperExperiments) {
     if (experiment.model === undefined) continue;
     const planned = planModel(experiment, experiment.model, false);
@@ -70,7 +73,7 @@ papers('models points that the papers have', () => {
   }
 });
 
-papers('sweeps over knobs that the workloads have', async () => {
+papers('sweeps over valid, distinct points', async () => {
   for (const { name, sweep } of paperExperiments) {
     if (sweep === undefined) continue;
     const points = await pointsOf(sweep);
@@ -78,7 +81,7 @@ papers('sweeps over knobs that the workloads have', async () => {
   }
 });
 
-papers('refuses a name that no experiment has, in one sentence', async () => {
+papers('rejects an unknown name with a one-line message', async () => {
   const printed: string[] = [];
   for (const name of ['T15', 'C0', '', 'append']) {
     const { message } = await refusal(() => runPaper(name, {}, (text) => printed.push(text)));
@@ -89,45 +92,42 @@ papers('refuses a name that no experiment has, in one sentence', async () => {
   assert.is(paperExperiment('t5').name, 'T5');
 });
 
-papers(
-  'has a page of all, and the model in a file of its own, in a folder that was empty',
-  async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'tangolog-papers-'));
-    const out = join(folder, 'new');
-    const printed: string[] = [];
-    const run = () => runPaper('C6', { out, quick: true }, (text) => printed.push(text));
-    try {
-      assert.is(await within(RUN_MS_MAX, 'an experiment of the model alone', run()), 0);
-      const [heads, first, last, end] = (await readFile(join(out, 'model.csv'), 'utf8')).split(
-        '\r\n',
-      );
-      assert.is(heads, 'experiment,series,x_name,x,y_name,paper,model,given');
-      assert.match(first, /^C6,seal,units,4,latency_us,2700,\d+/);
-      assert.match(last, /^C6,seal,units,32,latency_us,5200,\d+/);
-      assert.is(end, '');
-      assert.match(printed.join('\n'), 'Not measured');
-      const page = await readFile(join(out, 'report.html'), 'utf8');
-      for (const side of ['The paper', 'The model', 'This run'])
-        assert.match(page, `<h3>${side}</h3>`);
-      assert.match(page, 'measured by the experiment seal');
-      assert.match(page, '<th scope="row">next projection</th>');
+papers('writes report.html and a separate model.csv into an empty folder', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'tangolog-papers-'));
+  const out = join(folder, 'new');
+  const printed: string[] = [];
+  const run = () => runPaper('C6', { out, quick: true }, (text) => printed.push(text));
+  try {
+    assert.is(await within(RUN_MS_MAX, 'an experiment of the model alone', run()), 0);
+    const [heads, first, last, end] = (await readFile(join(out, 'model.csv'), 'utf8')).split(
+      '\r\n',
+    );
+    assert.is(heads, 'experiment,series,x_name,x,y_name,paper,model,given');
+    assert.match(first, /^C6,seal,units,4,latency_us,2700,\d+/);
+    assert.match(last, /^C6,seal,units,32,latency_us,5200,\d+/);
+    assert.is(end, '');
+    assert.match(printed.join('\n'), 'Not measured');
+    const page = await readFile(join(out, 'report.html'), 'utf8');
+    for (const side of ['The paper', 'The model', 'This run'])
+      assert.match(page, `<h3>${side}</h3>`);
+    assert.match(page, 'measured by the experiment seal');
+    assert.match(page, '<th scope="row">next projection</th>');
 
-      printed.length = 0;
-      assert.match((await refusal(run)).message, '--out must be a new or an empty folder');
-      await writeFile(join(folder, 'file'), '');
-      const asFile = { out: join(folder, 'file') };
-      assert.match((await refusal(() => runPaper('C6', asFile))).message, '--out must be a folder');
-      assert.equal(printed, []);
-    } finally {
-      await rm(folder, { recursive: true });
-    }
-  },
-);
+    printed.length = 0;
+    assert.match((await refusal(run)).message, '--out must be a new or an empty folder');
+    await writeFile(join(folder, 'file'), '');
+    const asFile = { out: join(folder, 'file') };
+    assert.match((await refusal(() => runPaper('C6', asFile))).message, '--out must be a folder');
+    assert.equal(printed, []);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+});
 
-inLongRun(papers)('runs its experiments after a trial that failed, and says both', async () => {
+inLongRun(papers)('runs its experiments after a failed trial, and reports both', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'tangolog-papers-'));
   const print = () => {};
-  // It has no such workload.
+  // This module lacks the workload of C4, so the trial fails.
   const workloads = new URL(
     `../sweep/testing/tiny-workloads${extname(import.meta.url)}`,
     import.meta.url,
@@ -143,12 +143,12 @@ inLongRun(papers)('runs its experiments after a trial that failed, and says both
   }
 });
 
-papers('refuses options for trials where there are none, before anything runs', async () => {
+papers('rejects trial options for an experiment without a sweep', async () => {
   const { message } = await refusal(() => runPaper('C6', { repeats: 9 }));
-  assert.is(message, '--repeat is for a sweep, and C6 has none: --repeat=9');
+  assert.is(message, '--repeat applies to a sweep, and C6 has none: --repeat=9');
 });
 
-papers('says how far the model is from the paper, up or down', () => {
+papers('summarizes deviations of the model in both directions', () => {
   const figure = (x: number, model: number): ModelFigure => {
     const isGiven = false;
     return { series: 'a, b', xName: 'clients', x, yName: 'rate_per_s', paper: 100, isGiven, model };
@@ -159,12 +159,12 @@ papers('says how far the model is from the paper, up or down', () => {
 
   const given = figures.map((one) => ({ ...one, isGiven: one.x > 1 }));
   assert.match(describeFit(given), /^a, b +1\.00 +1\.00 +1 client +one point$/m);
-  assert.match(describeFit(given), 'Parameters come from 3 points');
+  assert.match(describeFit(given), 'Parameters are calibrated from 3 points');
 
   const limits = figures.map((one) => ({ ...one, series: 'reads, more than' }));
-  assert.is(describeFit(limits), 'The model keeps 3 of 4 limits that the paper gives.');
+  assert.is(describeFit(limits), "The model meets 3 of the paper's 4 bounds.");
   const made = limits.map((one) => ({ ...one, isGiven: one.x === 3 }));
-  assert.match(describeFit(made), 'The model keeps 3 of 3 limits that the paper gives.');
+  assert.match(describeFit(made), "The model meets 3 of the paper's 3 bounds.");
   assert.match(modelTable(made), /^reads, more than +3 +100 \/s +20 \/s +given$/m);
 });
 

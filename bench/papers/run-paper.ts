@@ -1,9 +1,9 @@
 /**
- * `tangolog bench T5`: an experiment of a paper, as far as it can be shown here. Figures of the model are in
- * a table and a file of their own, and never among those that were measured:
+ * `tangolog bench T5` repeats a paper's experiment as far as one machine allows. Modelled values have their
+ * own table and file, and are never mixed with measured values:
  *
  *   the model ─▶ table, model.csv ──────────────┐
- *   a sweep ─▶ table, results.csv ──────────────┼▶ report.html, each in plots of its own
+ *   a sweep ─▶ table, results.csv ──────────────┼▶ report.html, in separate plots
  *   experiments ─▶ tables, experiments.json ────┘
  */
 import { readFile } from 'node:fs/promises';
@@ -34,25 +34,25 @@ import type { Constant, Knobs, Model, PaperExperiment } from './paper-experiment
 import { paperExperiment } from './paper-experiments.ts';
 
 export interface PaperOptions {
-  /** Of each trial. */
+  /** The duration of each trial. */
   readonly seconds?: number;
-  /** Trials of each point. */
+  /** Trials per point. */
   readonly repeats?: number;
-  /** Of the order of the trials. */
+  /** The seed for the order of the trials. */
   readonly seed?: number;
-  /** The folder for all that is found: a new one, or one that is empty. */
+  /** The folder for all results. It must be new or empty. */
   readonly out?: string;
-  /** Shows that things work; the figures mean little. */
+  /** Run a smoke test. The results are not meaningful. */
   readonly quick?: boolean;
-  /** The command line, without the program. */
+  /** The command line, without the program name. */
   readonly command?: readonly string[];
 }
 
 const EXIT_INTERRUPTED = 130;
 
 /**
- * Resolves to the exit code: 0; 1 if something failed, and the rest ran; 130 after an interrupt. Throws
- * UsageError before anything runs.
+ * Resolves to the exit code: 0 on success, 1 if a part failed (the other parts still run), and 130 after an
+ * interrupt. Rejects with a UsageError before anything runs if the name or an option is invalid.
  */
 export async function runPaper(
   name: string,
@@ -118,14 +118,14 @@ async function runExperiments(
   return { exitCode, results };
 }
 
-/** Throws UsageError if a point cannot be measured here, or an option is for trials and there are none. */
+/** Throws a UsageError if a point cannot run here, or if a trial option is given without a sweep. */
 async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptions) {
   const { quick, seconds, repeats, seed, command = ['bench', name] } = options;
   const ofTrials = { seconds, repeat: repeats, seed };
   const [given] = Object.entries(ofTrials).filter(([, value]) => value !== undefined);
   if (sweep.length === 0 && given !== undefined) {
     const [flag, value] = given;
-    throw new UsageError(`--${flag} is for a sweep, and ${name} has none: --${flag}=${value}`);
+    throw new UsageError(`--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}`);
   }
   const points = await pointsOf(sweep);
   const usual = quick ? QUICK : USUAL;
@@ -139,12 +139,12 @@ async function planOf({ name, sweep = [] }: PaperExperiment, options: PaperOptio
   };
 }
 
-/** With the usual values of all knobs that are not named. */
+/** Expands the sweep into points, with default values for all knobs that are not listed. */
 export async function pointsOf(sweep: readonly Knobs[]): Promise<Point[]> {
   const { workloads } = await import('../workloads/workloads.ts');
   return sweep.map(({ workload: name, knobs }) => {
     const workload = workloads.find((one) => one.name === name);
-    if (workload === undefined) throw new Error(`there is no workload ${name}`);
+    if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
     const point = pointOf(workload, knobs);
     workload.check(point);
     return point;
@@ -174,7 +174,7 @@ async function showModel(
   progress[Symbol.dispose]();
   print(
     [
-      "\nModelled: the log's own protocol in virtual time, on machines like the paper's. Not measured.",
+      "\nModelled: the log's protocol runs in virtual time on machines like the paper's. Not measured.",
       model.load,
       '',
       modelTable(figures),

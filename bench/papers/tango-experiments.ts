@@ -7,7 +7,7 @@ import type { KnobValue } from '../sweep/trial.ts';
 import type { Constant, Knobs, PaperExperiment } from './paper-experiment.ts';
 import * as models from './tango-models.ts';
 
-/** K of the paper. */
+/** The number of backpointers per stream, called K in the paper. */
 const BACKPOINTERS = 4;
 const MILLION = 1 << 20;
 const WINDOWS = [8, 16, 32, 64, 128, 256];
@@ -22,8 +22,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T1',
     title: 'The sequencer by clients',
-    paper: 'Tokens for 1 to 38 client machines, one a request.',
-    here: 'Tokens for one thread, by message and through memory.',
+    paper: '1 to 38 client machines request one token at a time.',
+    here: 'One thread requests tokens, by message and through shared memory.',
     experiments: ['token-throughput'],
     compared: [{ names: ['tokens'], x: 'clients', y: 'rate_per_s' }],
     model: models.tokens,
@@ -31,8 +31,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T2',
     title: 'A register with one view',
-    paper: 'One client with 8 to 256 operations under way, of which 0 to 100 % are writes.',
-    here: 'One thread; reads are calls that look into its own memory.',
+    paper: 'One client has 8 to 256 operations in flight, of which 0 to 100 % are writes.',
+    here: 'One thread, whose reads are served from its own memory.',
     sweep: [0, 0.1, 0.5, 0.9, 1].flatMap((writeRatio) =>
       WINDOWS.map((window) => ({
         workload: 'objects',
@@ -44,8 +44,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T3',
     title: 'A register with two views',
-    paper: 'One client writes up to 40,000 times a second, another one reads.',
-    here: 'The same on two threads; a read looks into the memory of its thread.',
+    paper: 'One client writes up to 40,000 times per second while another client reads.',
+    here: "The same on two threads. A read is served from the thread's own memory.",
     experiments: ['register-views'],
     compared: [
       {
@@ -60,8 +60,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T4',
     title: 'A register with many views',
-    paper: '1 to 18 clients read 10,000 times a second each, and one writes as often.',
-    here: 'The same with up to eight readers: more threads than cores take turns.',
+    paper: '1 to 18 clients each read 10,000 times per second, and one client writes at that rate.',
+    here: 'The same with up to eight readers, which compete for the cores.',
     experiments: ['register-views'],
     compared: [
       { names: ['read by the clock'], x: 'readers', y: 'rate_per_s', parameter: 'readers' },
@@ -70,7 +70,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   },
   {
     name: 'T5',
-    title: 'Transactions on one map that every client has whole',
+    title: 'Transactions on one fully replicated map',
     paper: '2 to 8 clients, 10 to 10 million keys; three reads and three writes of other keys.',
     here: 'One and two threads, up to 100,000 keys.',
     sweep: ['uniform', 'zipf'].flatMap((distribution) =>
@@ -84,22 +84,23 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     name: 'T6',
     title: 'Transactions on a map for each client',
     paper: '2 to 18 clients, on a log of 18 servers and on one of 6.',
-    here: 'One and two threads: more of them than cores take turns.',
+    here: 'One and two threads, because more threads would compete for the cores.',
     sweep: [1, 2].map((clients) => transactions({ clients, keys: 100_000, objects: 'own' })),
     model: models.partitioned,
   },
   {
     name: 'T7',
-    title: "Transactions that change another client's map, beside two-phase locking",
+    title: "Transactions that change another client's map, compared with two-phase locking",
     paper:
-      '18 clients with a map each; 0 to 100 % of the transactions also write one of another client.',
-    here: 'Threads share memory, and need no locks by message: this is the model alone, of both.',
+      "18 clients have a map each. 0 to 100 % of the transactions also write another client's map.",
+    here: 'Both protocols are only modelled, because threads share memory and need no remote locks.',
     model: models.beside2pl,
   },
   {
     name: 'T8',
     title: 'Transactions that use a common map',
-    paper: '4 clients with a map each and one in common, which 0 to 100 % of the transactions use.',
+    paper:
+      '4 clients have a map each and one common map, which 0 to 100 % of the transactions use.',
     here: 'Two threads.',
     sweep: PERCENT.map((sharePercent) =>
       transactions({ clients: 2, keys: 100_000, objects: 'own', sharePercent }),
@@ -109,8 +110,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T9',
     title: 'TangoZK: namespaces, and moves between them',
-    paper: '18 clients with a namespace each; transactions that move a node to another one.',
-    here: 'One and two threads, beside ZooKeeper if it is installed.',
+    paper: '18 clients have a namespace each. Some transactions move a node to another namespace.',
+    here: 'One and two threads, compared with ZooKeeper if it is installed.',
     experiments: ['namespace'],
     compared: [
       { names: ['create', 'set', 'move'], x: 'clients', y: 'rate_per_s', parameter: 'threads' },
@@ -121,7 +122,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     name: 'T10',
     title: 'TangoBK: ledgers',
     paper: 'Writes of 4 KB to ledgers on a log of 18 servers.',
-    here: 'One and two writers, beside the bare log.',
+    here: 'One and two writers, compared with the bare log.',
     experiments: ['ledgers'],
     compared: [{ names: ['append'], x: 'servers', y: 'rate_per_s' }],
     model: models.ledgers,
@@ -129,7 +130,7 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T11',
     title: 'A sequencer fails',
-    paper: 'Another one takes its place within 10 ms.',
+    paper: 'A new sequencer takes over within 10 ms.',
     here: 'The thread of the sequencer is killed every 100 ms.',
     sweep: [{ workload: 'failover', knobs: { kill: 'sequencer', clients: 2, killEveryMs: 100 } }],
     experiments: ['failover'],
@@ -138,18 +139,20 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T12',
     title: 'Sizes and limits',
-    paper: 'The state of the sequencer, the header of an entry, when a hole is filled.',
-    here: 'What the same things are in this log.',
+    paper:
+      'The size of the sequencer state and of an entry header, and the timeout for filling a hole.',
+    here: 'The corresponding values of this implementation.',
     constants: sizes,
     model: models.limits,
   },
   {
     name: 'T13',
     title: 'An HDFS namenode over TangoZK and TangoBK',
-    paper: 'It recovered after a reboot and failed over to a backup; nothing was measured.',
+    paper:
+      'The namenode recovered after a reboot and failed over to a backup. Nothing was measured.',
     here:
-      'There is no namenode in a Node process. These are the two objects that it stood on, and how long it ' +
-      'takes to build a sequencer, a map and a store anew.',
+      'There is no namenode for Node. This measures the two objects that it was built on, and the time ' +
+      'to rebuild a sequencer, a map and a store.',
     experiments: ['namespace', 'ledgers', 'recovery'],
     compared: [
       { names: ['sequencer'], x: 'entries', y: 'latency_us', parameter: 'entries' },
@@ -165,8 +168,8 @@ export const tangoExperiments: readonly PaperExperiment[] = [
   {
     name: 'T14',
     title: 'Claims of the abstract',
-    paper: '180,000 reads a second beside 10,000 writes; 100,000 transactions, 16 % across maps.',
-    here: 'Points of T4 and T7, for which it takes 18 clients: this is the model alone.',
+    paper: '180,000 reads per second during 10,000 writes; 100,000 transactions, 16 % across maps.',
+    here: 'These points of T4 and T7 need 18 clients, so they are only modelled.',
     model: models.claims,
   },
 ];

@@ -1,4 +1,4 @@
-/** What the model computes for the experiments of Tango. */
+/** The modelled curves of the Tango experiments. */
 import {
   appendRate,
   UNDER_WAY as REQUESTS,
@@ -26,10 +26,10 @@ import type { Model, ModelSeries } from './paper-experiment.ts';
 
 const SERVERS = 18;
 const CLIENTS = 18;
-/** Of T5, where the paper's plot does not tell clients apart. */
+/** The number of clients for the parts of T5 in which the paper's plot does not distinguish client counts. */
 const SOME_CLIENTS = 4;
 
-const ENDED = `Each client has ${TRANSACTIONS} transactions under way, four to an entry.`;
+const ENDED = `Each client has ${TRANSACTIONS} transactions in flight, four per entry.`;
 
 const ended = (load: TransactionLoad): number => transactionRates(load, TANGO).ended;
 const goodput = (load: TransactionLoad): number => transactionRates(load, TANGO).tookEffect;
@@ -40,14 +40,14 @@ const goodputPercent = (load: TransactionLoad): number => {
 
 export const tokens: Model = {
   parameters: TANGO,
-  load: `Each client has ${REQUESTS} requests under way, for one token each.`,
+  load: `Each client has ${REQUESTS} requests in flight, for one token each.`,
   series: [{ series: 'tokens', at: (clients) => tokenRate(clients, TANGO) }],
 };
 
 export const oneView: Model = {
   parameters: TANGO,
   load:
-    'One client; the window is what it has under way, 128 at the knee. Latency is the window divided by ' +
+    'One client has a window of operations in flight, 128 at the knee. Latency is the window divided by ' +
     'the rate.',
   series: [
     ...Object.entries({ no: 0, '10 %': 0.1, '50 %': 0.5, '90 %': 0.9 }).map(
@@ -65,7 +65,7 @@ export const oneView: Model = {
 
 export const twoViews: Model = {
   parameters: TANGO,
-  load: 'One client writes by the clock, another one has 32 reads under way.',
+  load: 'One client writes at a fixed rate, and another client has 32 reads in flight.',
   series: [
     {
       series: 'reads and writes',
@@ -83,7 +83,7 @@ const manyReaders = (units: number) => (readers: number) =>
 
 export const manyViews: Model = {
   parameters: TANGO,
-  load: 'Each reader, and the one writer, begins 10,000 operations a second by the clock.',
+  load: 'Each reader and the single writer start 10,000 operations per second.',
   series: [
     { series: '18 servers', at: manyReaders(18) },
     { series: '2 servers', at: manyReaders(2) },
@@ -99,9 +99,9 @@ const zipfByClients = [2, 3, 8].map((clients) => ({
 export const replicated: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Keys are uniform, or zipf with the exponent 0.99 of YCSB. Throughput is all that ended, with ` +
-    '100,000 uniform keys. The others are goodput: what took effect, ' +
-    `with ${SOME_CLIENTS} clients where none are named.`,
+    `${ENDED} Keys are uniform, or zipf with YCSB's exponent 0.99. Throughput includes aborts and uses ` +
+    '100,000 uniform keys. The other series are goodput, which counts only commits, ' +
+    `with ${SOME_CLIENTS} clients unless stated otherwise.`,
   series: [
     {
       series: 'throughput',
@@ -131,8 +131,8 @@ const together: ModelSeries = {
 export const partitioned: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Each has 100,000 keys, uniform. Clients on the machines of the storage units share their ` +
-    'links, and have a processor of their own.',
+    `${ENDED} Each has 100,000 uniform keys. Clients on the machines of the storage units share their ` +
+    'links, but have their own processors.',
   series: [
     ...[18, 6].map((servers) => ({
       series: `${servers} servers`,
@@ -145,8 +145,8 @@ export const partitioned: Model = {
 export const beside2pl: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Each has 100,000 keys, uniform. Locks are asked for by messages that cost the same; a node ` +
-    'that waits for another one goes on with other transactions, or, one by one, with none.',
+    `${ENDED} Each has 100,000 uniform keys. Lock requests cost as much as other messages. A waiting ` +
+    'node continues with other transactions, except in the variant "one by one".',
   series: [
     { series: 'Tango', at: (percent) => ended(crossing(percent)) },
     {
@@ -164,7 +164,7 @@ export const beside2pl: Model = {
 
 export const common: Model = {
   parameters: TANGO,
-  load: `${ENDED} Each map has 100,000 keys, uniform.`,
+  load: `${ENDED} Each map has 100,000 uniform keys.`,
   series: [
     { series: 'Tango', at: (percent) => ended(commonMap(percent)) },
     { series: 'goodput', at: (percent) => goodputPercent(commonMap(percent)) },
@@ -174,7 +174,7 @@ export const common: Model = {
 export const namespaces: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} In a namespace they are those of T6; a move reads a node, deletes it, and creates it in ` +
+    `${ENDED} Within a namespace, the load is that of T6. A move reads and deletes a node and creates it in ` +
     "another client's namespace.",
   series: [
     { series: 'namespaces by themselves', at: (clients) => ended(ownMaps(clients, SERVERS)) },
@@ -184,7 +184,7 @@ export const namespaces: Model = {
 
 export const ledgers: Model = {
   parameters: TANGO,
-  load: `${CLIENTS} clients have ${REQUESTS} writes under way each, one to an entry.`,
+  load: `${CLIENTS} clients have ${REQUESTS} writes in flight each, one per entry.`,
   series: [
     {
       series: 'ledger writes, more than',
@@ -196,8 +196,8 @@ export const ledgers: Model = {
 export const failover: Model = {
   parameters: TANGO,
   load:
-    'All units are sealed at once, and their answers tell the tail. Then a new sequencer reads the log, to ' +
-    `know the streams: one client with ${REQUESTS} reads under way. It takes both.`,
+    'All units are sealed at once, and their replies yield the tail. Then a new sequencer scans the log ' +
+    `to rebuild the streams, with ${REQUESTS} reads in flight. A failover takes the sum of both times.`,
   series: [
     {
       series: 'units sealed',
@@ -216,7 +216,7 @@ export const failover: Model = {
 
 export const limits: Model = {
   parameters: TANGO,
-  load: 'The sequencer is asked for the tail, or all units at once, while nothing else happens.',
+  load: 'On an idle log, a client asks the sequencer for the tail, or asks all units at once.',
   series: [
     {
       series: 'tail from the sequencer, less than',
@@ -226,7 +226,7 @@ export const limits: Model = {
   ],
 };
 
-/** Of a checkpoint: a key and its value in 64 bytes. */
+/** A checkpoint entry holds this many keys, at 64 bytes per key and value. */
 const KEYS_PER_ENTRY = 64;
 
 const fromCheckpoint = (keys: number): number =>
@@ -235,7 +235,7 @@ const fromCheckpoint = (keys: number): number =>
 
 export const history: Model = {
   parameters: TANGO,
-  load: `A new client plays changes, four to an entry, or reads a checkpoint, ${KEYS_PER_ENTRY} keys to one.`,
+  load: `A new client plays 4 changes per entry, or reads a checkpoint with ${KEYS_PER_ENTRY} keys per entry.`,
   series: [
     {
       series: 'a new client has played the log',

@@ -1,9 +1,9 @@
-/** What the Tango paper (SOSP 2013) measured, in the units that the names end with. */
+/** The results published in the Tango paper (SOSP 2013). Each axis name ends with its unit. */
 import { type PaperSeries, readOff, type SeriesOf, stated } from './paper-series.ts';
 
 const SETUP =
   '36 machines of 8 cores in two racks, 1 Gbps: 18 storage nodes as 9 mirrored pairs and 18 clients, the ' +
-  'sequencer on 32 cores; 4 KB entries, 4 commit records an entry';
+  'sequencer on 32 cores; 4 KB entries, 4 commit records per entry';
 
 const of = (experiment: string, series: string, x: string, y: string): SeriesOf => ({
   experiment,
@@ -26,13 +26,13 @@ const sequencer: readonly PaperSeries[] = [
   stated(of('T1', 'tokens in batches, more than', 'batch', 'rate_per_s'), [4], [2_000_000]),
 ];
 
-/** A curve of windows: each point has twice as many operations under way as the one before. */
+/** Latency against rate. Each point has twice as many operations in flight as the previous point. */
 const window = (series: string): SeriesOf => of('T2', series, 'rate_per_s', 'latency_us');
-/** The same points once more: latency times rate says which window each of them has. */
+/** The same points as rate against window. The window of each point is its latency times its rate. */
 const byWindow = (series: string): SeriesOf => of('T2', series, 'window', 'rate_per_s');
 const WINDOWS = [8, 16, 32, 64, 128, 256];
 
-/** One register: a view of its own, two views, and many. */
+/** One register with one view, with two views, and with many views. */
 const register: readonly PaperSeries[] = [
   readOff(
     window('no writes'),
@@ -83,7 +83,7 @@ const register: readonly PaperSeries[] = [
 const goodput = (series: string): SeriesOf => of('T5', series, 'keys', 'rate_per_s');
 const MANY_KEYS = [100_000, 1_000_000, 10_000_000];
 
-/** A map that every node has whole: transactions of 3 reads and 3 other writes. */
+/** A fully replicated map, with transactions of three reads and three writes to other keys. */
 const replicated: readonly PaperSeries[] = [
   readOff(
     of('T5', 'throughput', 'clients', 'attempts_per_s'),
@@ -135,7 +135,7 @@ const partitioned: readonly PaperSeries[] = [
   readOff(of('T8', 'goodput', 'share_percent', 'goodput_percent'), [0, 100], [99, 98]),
 ];
 
-/** T13 is not here: the HDFS namenode recovered and failed over, and nothing was measured. */
+/** Values from the paper's text. T13, the HDFS namenode, has none because the paper did not measure it. */
 const text: readonly PaperSeries[] = [
   readOff(of('T9', 'namespaces by themselves', 'clients', 'rate_per_s'), [18], [200_000]),
   readOff(of('T9', 'moves between namespaces', 'clients', 'rate_per_s'), [18], [20_000]),

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Puts the jars of Debian's ZooKeeper into bench/peers/zookeeper, for the experiment `namespace`. Installs nothing:
-# the packages are downloaded and unpacked. Needs apt, dpkg, and java to run them.
+# Downloads Debian's ZooKeeper packages and unpacks their jars into bench/peers/zookeeper, without installing them.
+# Needs apt and dpkg. Running the server also needs java.
 set -eu
 cd "$(dirname "$0")"
 unpacked=$(mktemp -d)

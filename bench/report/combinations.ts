@@ -1,5 +1,6 @@
 /**
- * Curves of a run: the points that differ in one knob only, for every combination of the others.
+ * Groups the points of a run into curves. The points of a curve differ in one knob only, and each
+ * combination of the other knobs has its own curve.
  *
  *   clients × window × link, along the window   ──▶   one curve for each clients × link
  */
@@ -14,20 +15,23 @@ import {
 import type { Curve, Filter } from './plot.ts';
 import { capital, describeKnob, showKnob, wordsOf } from './words.ts';
 
-/** Of more curves than these, or of more than there are colours, the reader chooses. */
+/**
+ * If a plot has more curves than this, or more than there are colours, the reader selects curves with
+ * filters.
+ */
 const CURVES_MAX = 12;
 const COLOURS = 8;
 
 type Styles = 'styles' | 'one style';
 
-/** With name and look of its curve. */
+/** The points of one curve, with the curve's name and style. */
 export interface Combination {
   readonly look: Pick<Curve, 'name' | 'colour' | 'style' | 'values'>;
-  /** In the order of the knob along which they lie. */
+  /** Sorted by the knob that varies along the curve. */
   readonly points: readonly MeasuredPoint[];
 }
 
-/** `along` undefined: every point by itself. */
+/** If `along` is undefined, every point becomes a curve of its own. */
 export function combine(
   run: Points,
   along: Knob | undefined,
@@ -51,12 +55,12 @@ export function combine(
     .sort((a, b) => order(a.points[0], b.points[0], others));
 }
 
-/** The filters give names and colours to what they let through. */
+/** A placeholder style. The page names and colours filtered curves when it draws them. */
 const FILTERED = { name: '', colour: 0, style: 'solid' } as const;
 
 /**
- * Undefined if the curves are few. Otherwise a plot begins with those that differ from the best point in one
- * knob at most: the clients, if they vary.
+ * Returns the filters of a plot, or an empty object if there are few curves. Initially the filters select
+ * the curves that differ from the best point in at most one knob, which is `clients` if that knob varies.
  */
 export function filtersOf(
   run: MeasuredRun,
@@ -77,7 +81,7 @@ export function filtersOf(
   return { filters };
 }
 
-/** Of the values of a point; -1 for a knob that its workload does not have. */
+/** Returns the index of the point's value for each knob, or -1 if its workload lacks that knob. */
 function indexes({ point }: MeasuredPoint, knobs: readonly Knob[]): number[] {
   return knobs.map(({ name, values }) => values.indexOf(knobValue(point, name) as KnobValue));
 }
@@ -88,7 +92,10 @@ function areMany(knobs: readonly Knob[], styles: Styles): boolean {
   return count(knobs) > CURVES_MAX || count(coloured) > COLOURS;
 }
 
-/** A knob of two or three values has a style of line for each, if there is another one for the colours. */
+/**
+ * Splits the knobs into those shown by colour and those shown by line style. A knob with two or three
+ * values is shown by line style if another knob remains for the colours.
+ */
 function splitLooks(
   knobs: readonly Knob[],
   styles: Styles,
@@ -124,14 +131,17 @@ function order(a: MeasuredPoint, b: MeasuredPoint, knobs: readonly Knob[]): numb
   return first.map((place, index) => place - second[index]).find((one) => one !== 0) ?? 0;
 }
 
-/** `window of 16`: without an article, which a legend does not need. */
+/** Formats a knob value for a legend, without an article: `window of 16`. */
 function nameValue(name: string, value: KnobValue | undefined): string {
   return describeKnob(name, value).replace(/^(?:an?|the) /, '');
 }
 
 const LOAD_KNOBS = ['window', 'clients'];
 
-/** One that changes how much is under way, if any does; of several, that with the most values. */
+/**
+ * Chooses the knob along which curves are drawn. Prefers knobs that change the number of operations in
+ * flight, and among them the knob with the most values.
+ */
 export function mainKnob(run: Points): Knob | undefined {
   const numeric = run.varying.filter(({ isNumeric }) => isNumeric);
   const load = LOAD_KNOBS.flatMap((name) => numeric.find((knob) => knob.name === name) ?? []);

@@ -1,13 +1,13 @@
-/** Results of experiments as if they were points of a sweep: so they stand in the same plots. */
+/** Converts the results of an experiment into points of a sweep, so that the same plots can show them. */
 import type { ExperimentRun } from '../harness/experiment.ts';
 import type { ComparedResults } from '../papers/paper-experiment.ts';
 import type { KnobValue } from '../sweep/trial.ts';
 import { type MeasuredPoint, type Points, varyingKnobs } from './measured-run.ts';
 
-/** As experiments.json has it: the machine is that of the run. */
+/** An experiment as stored in experiments.json, which records the machine once for the whole run. */
 export type ExperimentResults = Omit<ExperimentRun, 'machine'>;
 
-/** Undefined if the experiment has none of these results. */
+/** Returns undefined if the experiment has none of the named results. */
 export function pointsOfResults(
   { name: workload, results }: ExperimentResults,
   { names, x, y, parameter }: ComparedResults,
@@ -19,7 +19,7 @@ export function pointsOfResults(
       for (const [key, one] of Object.entries(parameters)) {
         knobs[key === parameter ? x : key] = typeof one === 'number' ? one : String(one);
       }
-      // Times are nanoseconds, with percentiles in place of the least and the most of the rounds.
+      // Times are in nanoseconds, and their details are percentiles instead of a minimum and maximum.
       const isTime = unit === 'ns';
       const median = isTime ? value / 1000 : value;
       const [min, max] = isTime ? [median, median] : [details.min ?? value, details.max ?? value];

@@ -1,14 +1,20 @@
-/** How a figure goes with each knob: the rate by clients, by window, by link. */
+/** Plots the main metric against each knob, for example the rate by clients, by window and by link. */
 import { type Combination, combine, filtersOf, mainKnob } from './combinations.ts';
 import { latenciesOf, scaleFor } from './load-figure.ts';
-import { highest, type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
+import {
+  highest,
+  type Knob,
+  knobValue,
+  type MeasuredPoint,
+  type MeasuredRun,
+} from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
 import { capital, describeFigure, operationsIn, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
-/** Of a workload in which something is killed. */
+/** The main metric of a workload that kills threads. */
 const GAP = 'gap_median_ms';
-/** Along a logarithmic axis linear growth is a curve. */
+/** The number of segments in the line of linear growth, which is curved on a logarithmic axis. */
 const GUIDE_STEPS = 24;
 
 export function knobFigure(run: MeasuredRun): Figure | undefined {
@@ -20,14 +26,17 @@ export function knobFigure(run: MeasuredRun): Figure | undefined {
   const knobs = [...run.varying].sort((a, b) => rank(a) - rank(b));
   return {
     id: 'knobs',
-    title: 'What each knob does',
+    title: 'Effect of each knob',
     choice: 'By',
     first: 0,
     views: knobs.map((knob) => knobView(run, figure, knob)),
   };
 }
 
-/** The rate; the tail of the latency where the rate was given; else what the workload is about. */
+/**
+ * Chooses the metric to plot: the tail latency if the run had a target rate, otherwise the gap after a
+ * failure or the rate.
+ */
 function mainFigure(run: MeasuredRun): string | undefined {
   const names = Object.keys(run.points[0]?.figures ?? {});
   const latencies = latenciesOf(run);
@@ -43,7 +52,10 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
   const { label, unit } = describeFigure(figure);
   const heights = curves.flatMap(({ line }) => line.map(({ y }) => y));
   const what = figure === RATE ? operationsIn(run.points) : label;
-  const points = run.file.repeats === 1 ? 'Each point was measured once.' : 'Points are medians, and bars span the minimum and maximum of the repeats.';
+  const points =
+    run.file.repeats === 1
+      ? 'Each point was measured once.'
+      : 'Points are medians, and bars span the minimum and maximum of the repeats.';
   return {
     name: wordsOf(knob.name),
     panels: [
@@ -54,11 +66,14 @@ function knobView(run: MeasuredRun, figure: string, knob: Knob): View {
       },
     ],
     ...filtersOf(run, knob, highest(run.points, RATE)),
-    key: guide.length > 0 ? `${points} The line of linear growth starts at the highest curve.` : points,
+    key:
+      guide.length > 0
+        ? `${points} The line of linear growth starts at the highest curve.`
+        : points,
   };
 }
 
-/** The medians of a figure, with their spreads. `place`: where a point is on the other axis. */
+/** Builds curves from the medians and spreads of a metric. `place` returns the x value of a point. */
 export function curvesOf(
   combinations: readonly Combination[],
   figure: string,
@@ -75,7 +90,7 @@ export function curvesOf(
   }));
 }
 
-/** On the axis of the knob. */
+/** Returns the position of a point on the knob's axis. */
 export function placeOf({ point }: MeasuredPoint, { name, values, isNumeric }: Knob): number {
   const value = knobValue(point, name);
   return isNumeric ? Number(value) : values.indexOf(value ?? '');
@@ -89,7 +104,7 @@ export function knobAxis({ name, values, isNumeric }: Knob): Axis {
   return { label, unit, scale: scaleFor(numbers), ticks: numbers };
 }
 
-/** As many times the rate as there are times the clients, from the highest start. */
+/** Builds a guide line on which the rate is proportional to the clients, from the highest starting point. */
 function linearGrowth(curves: readonly Curve[]): Curve[] {
   const starts = curves.map(({ line }) => line[0]).filter((point) => point !== undefined);
   const start = starts.sort((a, b) => a.x - b.x || b.y - a.y)[0];
@@ -101,4 +116,3 @@ function linearGrowth(curves: readonly Curve[]): Curve[] {
   });
   return [{ name: 'linear growth', colour: -1, style: 'dotted', line, isGuide: true }];
 }
-

@@ -1,4 +1,7 @@
-/** Throughput against latency: a curve for every combination of the other knobs, along the main one. */
+/**
+ * Plots latency against throughput. Each curve follows the main knob for one combination of the other
+ * knobs.
+ */
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import { highest, type Knob, knobValue, type MeasuredRun } from './measured-run.ts';
 import type { Axis, Curve, Figure, View } from './plot.ts';
@@ -6,7 +9,7 @@ import { capital, describeFigure, operationsIn, showKnob, wordsOf } from './word
 
 const RATE = 'rate_per_s';
 
-/** Undefined if the load was set by a rate, or there is a single point. */
+/** Returns undefined if the run had a target rate or has only one point. */
 export function loadFigure(run: MeasuredRun): Figure | undefined {
   if (run.file.rate !== undefined || run.points.length < 2) return undefined;
   const latencies = latenciesOf(run);
@@ -21,7 +24,7 @@ export function loadFigure(run: MeasuredRun): Figure | undefined {
   };
 }
 
-/** The percentiles of latency for which the points have figures, lowest first. */
+/** Returns the names of the latency percentiles that the points have, lowest first. */
 export function latenciesOf({ points }: MeasuredRun): string[] {
   const names = new Set(points.flatMap(({ figures }) => Object.keys(figures)));
   return [...names]
@@ -33,7 +36,7 @@ function share(name: string): number {
   return Number(`0.${/_p(\d+)_/.exec(name)?.[1]}`);
 }
 
-/** Logarithmic where linear would leave the small values on the axis. */
+/** Chooses a logarithmic scale if a linear scale would flatten the small values. */
 export function scaleFor(values: readonly number[]): Axis['scale'] {
   const least = Math.min(...values);
   return least > 0 && Math.max(...values) / least >= 16 ? 'log' : 'linear';
@@ -58,7 +61,7 @@ function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): V
   });
   const rates = curves.flatMap(({ line }) => line.map(({ x }) => x));
   const heights = curves.flatMap(({ line }) => line.map(({ y }) => y));
-  const marks = along ? `, marked with the ${wordsOf(along.name)}` : '';
+  const marks = along ? `, labelled with the ${wordsOf(along.name)}` : '';
   const isOnce = run.file.repeats === 1;
   const points = `Points are ${isOnce ? 'single trials' : 'medians'}${marks}`;
   return {
@@ -72,7 +75,6 @@ function loadView(run: MeasuredRun, latency: string, along: Knob | undefined): V
       },
     ],
     ...filtersOf(run, along, highest(run.points, RATE)),
-    key: `Right and low is good. ${points}${isOnce ? '' : '; faint ones are single repeats'}.`,
+    key: `Lower right is better. ${points}${isOnce ? '' : '; faint dots are single repeats'}.`,
   };
 }
-

@@ -1,17 +1,17 @@
-/** A run with the repeats of each point together, and what can be said of their spread. */
+/** A run with its trials grouped by point, and the spread of each metric over the repeats. */
 import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 
 export interface Points {
   readonly points: readonly MeasuredPoint[];
-  /** The knobs of which there is more than one value, in their order. */
+  /** The knobs that have more than one value, in the workload's order. */
   readonly varying: readonly Knob[];
 }
 
-/** With those points that have at least one trial with figures. */
+/** Contains only the points that have at least one successful trial. */
 export interface MeasuredRun extends Points {
-  /** Where its histograms are. */
+  /** The folder that contains the run's histograms. */
   readonly folder: string;
   readonly file: RunFile;
 }
@@ -22,7 +22,7 @@ export interface MeasuredPoint {
   readonly figures: Readonly<Record<string, Spread>>;
 }
 
-/** Of the repeats of a point. */
+/** The spread of a metric over the repeats of a point. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
@@ -31,7 +31,7 @@ export interface Spread {
 
 export interface Knob {
   readonly name: string;
-  /** Numbers in order, words as they were given. */
+  /** Numbers are sorted. Words are in the order in which they were given. */
   readonly values: readonly KnobValue[];
   readonly isNumeric: boolean;
 }
@@ -43,10 +43,10 @@ export function measureRun(folder: string, file: RunFile): MeasuredRun {
   return { folder, file, points, varying: varyingKnobs(file.points) };
 }
 
-/** From this share of a given rate on, it counts as reached. */
+/** A target rate counts as reached from this fraction on. */
 const REACHED = 0.99;
 
-/** True without a rate, too. */
+/** Returns true if the point reached the run's target rate, or if the run has none. */
 export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): boolean {
   return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
 }
@@ -71,7 +71,7 @@ function measuredPoint(point: Point, trials: readonly RunTrial[]): MeasuredPoint
   return { point, trials, figures };
 }
 
-/** A knob by the name, `workload` among them: an experiment of a paper may have several. */
+/** Returns a knob's value. `workload` counts as a knob, because a paper's experiment may mix workloads. */
 export function knobValue({ workload, knobs }: Point, name: string): KnobValue | undefined {
   return name === 'workload' ? workload : knobs[name];
 }

@@ -1,4 +1,7 @@
-/** What the model has for a plot of a paper: always named as modelled, never among what was measured. */
+/**
+ * The model's panel in the plot of a paper. It is always labelled as modelled and never shows measured
+ * data.
+ */
 import { spreadOf } from '../harness/measure.ts';
 import { type ModelFigure, ratiosOf } from '../papers/model-figures.ts';
 import type { PaperSeries } from '../papers/paper-series.ts';
@@ -6,9 +9,9 @@ import type { Curve } from './plot.ts';
 
 export const MODEL_HEADING = 'The model';
 export const MODEL_NOTE =
-  'Modelled, not measured: the log’s own protocol in virtual time, on machines like the paper’s.';
+  'Modelled, not measured: the log’s protocol runs in virtual time on machines like the paper’s.';
 
-/** With the colours that the paper's curves of the same names have. */
+/** Gives each curve the colour of the paper's curve with the same name. */
 export function modelCurves(
   figures: readonly ModelFigure[],
   series: readonly PaperSeries[],
@@ -21,15 +24,15 @@ export function modelCurves(
   });
 }
 
-/** How far it is from the paper, in a sentence; none if there is nothing to compare. */
+/** Describes how well the model fits the paper. Returns an empty array if there is nothing to compare. */
 export function modelFindings(figures: readonly ModelFigure[]): string[] {
   const ratios = ratiosOf(figures);
   if (ratios.length === 0) return [];
   const { median, min, max } = spreadOf(ratios);
   const [least, middle, most] = [min, median, max].map((ratio) => ratio.toFixed(2));
-  const range = least === most ? '' : `, and from ${least} to ${most} times at single points`;
+  const range = least === most ? '' : ` (range ${least} to ${most})`;
   const given = figures.some(({ isGiven }) => isGiven)
-    ? '; points that gave the model a parameter do not count'
+    ? '; points used to calibrate the model are excluded'
     : '';
-  return [`The modelled values are ${middle} times the paper’s at the median${range}${given}.`];
+  return [`The median ratio of model to paper is ${middle}${range}${given}.`];
 }

@@ -1,4 +1,4 @@
-/** Opens a report in Chromium, if there is one: everything is drawn, and nothing is complained of. */
+/** Opens a report in Chromium, if it is installed, and checks that it renders without console messages. */
 import { execFile } from 'node:child_process';
 import { access, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { type MadeUpRun, makeUpRun, shapes, writeHistograms } from './testing/made-up-runs.ts';
 import { writeReport } from './write-report.ts';
 
-/** It opens no connection, and leaves nothing behind but its folder. */
+/** With these flags, Chromium opens no connections and writes only to its own folder. */
 const FLAGS = [
   '--headless',
   '--disable-gpu',
@@ -40,12 +40,12 @@ async function findChromium(): Promise<string | undefined> {
 }
 
 interface Opened {
-  /** The page as it is after its scripts. */
+  /** The DOM after the scripts have run. */
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Undefined if there is no Chromium. `change` is for what only a test adds to the page. */
+/** Resolves to undefined if Chromium is not installed. `change` can modify the page before it is opened. */
 async function open(
   run: MadeUpRun,
   change: (page: string) => string = (page) => page,
@@ -61,7 +61,7 @@ async function open(
     await writeReport(folder, run.file);
     const path = join(folder, 'report.html');
     await writeFile(path, change(await readFile(path, 'utf8')));
-    // Its sandbox refuses to work for root.
+    // Chromium's sandbox does not work for root.
     const sandbox = process.getuid?.() === 0 ? ['--no-sandbox'] : [];
     const profile = `--user-data-dir=${join(folder, 'profile')}`;
     return await promisify(execFile)(
@@ -74,7 +74,7 @@ async function open(
   }
 }
 
-browser('is drawn without a complaint', async () => {
+browser('renders without console messages', async () => {
   const opened = await open(makeUpRun(shapes.failover));
   if (opened === undefined) return;
   const { stdout, stderr } = opened;
@@ -83,7 +83,7 @@ browser('is drawn without a complaint', async () => {
   assert.not.match(stderr, /CONSOLE/);
 });
 
-browser('is no wider than a phone, however long a word is', async () => {
+browser('fits the width of a phone even with a very long word', async () => {
   const store = ['tangolog', 'x'.repeat(200)];
   const run = makeUpRun({ workload: 'objects', knobs: { clients: [1, 2], store }, repeats: 3 });
   const opened = await open(run, (page) =>

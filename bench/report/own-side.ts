@@ -1,4 +1,7 @@
-/** What this run has for a plot of a paper: the same figure, along the same knob if it has one. */
+/**
+ * This run's panel in the plot of a paper. It shows the same metric, along the same knob if the run varies
+ * it.
+ */
 import { combine, mainKnob } from './combinations.ts';
 import { curvesOf, knobAxis, placeOf } from './knob-figure.ts';
 import { scaleFor } from './load-figure.ts';
@@ -10,11 +13,11 @@ export interface OwnSide {
   readonly curves: readonly Curve[];
   readonly x: Axis;
   readonly y: Axis;
-  /** The knob that is the paper's x; undefined: this side has an axis of its own. */
+  /** The knob that matches the paper's x axis. Undefined if this panel has its own x axis. */
   readonly common?: Knob;
 }
 
-/** Names as in paper-values.ts; undefined if there is no such figure. */
+/** Takes the axis names of paper-values.ts. Returns undefined if the run lacks the y metric. */
 export function ownSide(measured: Points, xName: string, yName: string): OwnSide | undefined {
   const points = measured.points.map(withGoodput);
   const own = { ...measured, points };
@@ -35,23 +38,28 @@ export function ownSide(measured: Points, xName: string, yName: string): OwnSide
   return { curves, y, x, ...(common && { common }) };
 }
 
-/** Of one point, which differs from no other. */
+/** The axis for a run with a single point. */
 const SINGLE: Axis = { label: '', unit: '', scale: 'words', words: [''] };
 
-/** `write_ratio` is the knob writeRatio. */
+/** Finds a knob by its name in the paper's data: `write_ratio` is the knob `writeRatio`. */
 function knobNamed({ varying }: Points, name: string): Knob | undefined {
   const camel = name.replace(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
   return varying.find((one) => one.isNumeric && [name, camel].includes(one.name));
 }
 
-/** `latency_us` is the median; where something was killed, how long nothing ended. */
+/**
+ * Finds a metric by its name in the paper's data. `latency_us` maps to the gap after a failure if the run
+ * has one, and otherwise to the median latency.
+ */
 function figureNamed({ points }: Points, name: string): string | undefined {
   const median = name.replace(/_([a-z]+)$/, '_p50_$1');
   const names = [...(name === 'latency_us' ? ['gap_median_ms'] : []), name, median];
   return names.find((one) => points.some(({ figures }) => one in figures));
 }
 
-/** The share of the attempts that took effect: the papers have it, and a trial what it lacks to 100 %. */
+/**
+ * Adds the goodput, the percentage of attempts that committed. The paper reports goodput; a trial, aborts.
+ */
 function withGoodput(point: MeasuredPoint): MeasuredPoint {
   const { aborted_percent: aborted } = point.figures;
   if (aborted === undefined) return point;

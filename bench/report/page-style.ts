@@ -1,4 +1,4 @@
-/** The style of the page. Plots take their colours from here when they are drawn. */
+/** The CSS of a report. Plots read their colours from these variables when they are drawn. */
 
 const curveColours = Array.from(
   { length: 8 },

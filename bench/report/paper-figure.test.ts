@@ -108,24 +108,21 @@ async function partsOf(experiment: PaperExperiment): Promise<[MeasuredRun, Paper
   ];
 }
 
-paper(
-  'plots every experiment, including local results where they exist',
-  async () => {
-    const withoutRun: string[] = [];
-    for (const experiment of paperExperiments) {
-      const [run, parts] = await partsOf(experiment);
-      const views = paperFigure(run, paperValues, parts)?.views ?? [];
-      assert.ok(views.length > 0, experiment.name);
-      const headings = views.flatMap(({ panels }) => panels.map(({ heading }) => heading));
-      if (!headings.includes('This run')) withoutRun.push(experiment.name);
-      const ofExperiments = views.filter(({ panels }) =>
-        panels.some(({ note }) => note?.includes('by the experiment made-up')),
-      );
-      assert.is(ofExperiments.length, parts.compared?.length, experiment.name);
-    }
-    assert.equal(withoutRun, ['T7', 'T12', 'T14'], 'these are only modelled');
-  },
-);
+paper('plots every experiment, including local results where they exist', async () => {
+  const withoutRun: string[] = [];
+  for (const experiment of paperExperiments) {
+    const [run, parts] = await partsOf(experiment);
+    const views = paperFigure(run, paperValues, parts)?.views ?? [];
+    assert.ok(views.length > 0, experiment.name);
+    const headings = views.flatMap(({ panels }) => panels.map(({ heading }) => heading));
+    if (!headings.includes('This run')) withoutRun.push(experiment.name);
+    const ofExperiments = views.filter(({ panels }) =>
+      panels.some(({ note }) => note?.includes('by the experiment made-up')),
+    );
+    assert.is(ofExperiments.length, parts.compared?.length, experiment.name);
+  }
+  assert.equal(withoutRun, ['T7', 'T12', 'T14'], 'these are only modelled');
+});
 
 paper('matches metrics that the paper names differently', async () => {
   const panelsOf = async (name: string, view: string) => {

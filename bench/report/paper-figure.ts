@@ -1,6 +1,6 @@
 /**
- * What a paper measured, what the model computed, and what was measured here. This run has its own axis: the
- * machines differ by orders of magnitude, so that the shapes can be compared and the heights cannot.
+ * Plots a paper's values, the model's results and this run's results side by side. This run has its own y
+ * axis: the machines differ by orders of magnitude, so only the shapes of the curves are comparable.
  */
 import type { ModelFigure } from '../papers/model-figures.ts';
 import type { ComparedResults } from '../papers/paper-experiment.ts';
@@ -14,15 +14,18 @@ import type { Axis, Curve, Figure, Panel, View } from './plot.ts';
 import { timelineFigure } from './timeline-figure.ts';
 import { capital, listWords } from './words.ts';
 
-/** What there is of the experiment beside a sweep. */
+/** The results of a paper's experiment other than its sweep. */
 export interface PaperParts {
   readonly model?: readonly ModelFigure[];
   readonly experiments?: readonly ExperimentResults[];
-  /** Which of their results the paper has, too. */
+  /** The results of `experiments` that have a counterpart in the paper. */
   readonly compared?: readonly ComparedResults[];
 }
 
-/** Undefined if the run repeats no experiment, or there is nothing to set beside the paper. */
+/**
+ * Returns undefined if the run is not a paper's experiment, or if there is nothing to compare with the
+ * paper.
+ */
 export function paperFigure(
   run: MeasuredRun,
   values: readonly PaperSeries[],
@@ -39,7 +42,7 @@ export function paperFigure(
     return paperView(plot, measuredFor(run, plot, parts), run) ?? [];
   });
   if (views.length === 0) return undefined;
-  // The one that says most.
+  // Initially show the view with the most panels.
   const most = Math.max(...views.map(({ panels }) => panels.length));
   const first = views.findIndex(({ panels }) => panels.length === most);
   const sides = views[first].panels.map(({ heading }) => WHERE[heading ?? '']);
@@ -55,7 +58,7 @@ const WHERE: Readonly<Record<string, string>> = {
 };
 const TIME = 'time_s';
 
-/** A figure by another one or by a knob, named as in paper-values.ts, with all that is known of it. */
+/** A pair of axes, named as in paper-values.ts, with the paper's and the model's data for them. */
 interface PaperPlot {
   readonly x: string;
   readonly y: string;
@@ -63,7 +66,7 @@ interface PaperPlot {
   readonly modelled: readonly ModelFigure[];
 }
 
-/** Those of the paper, and then those that only the model has. */
+/** Returns the paper's plots, followed by the plots that only the model has. */
 function plotsOf(values: readonly PaperSeries[], model: readonly ModelFigure[]): PaperPlot[] {
   const axes = [...values, ...model.map(({ xName: x, yName: y }) => ({ x, y }))];
   const unique = new Map(axes.map(({ x, y }) => [`${y} ${x}`, { x, y }]));
@@ -84,11 +87,14 @@ interface Sides {
 
 interface Measured {
   readonly points: Points;
-  /** The experiment whose results they are; undefined: the sweep. */
+  /** The experiment that produced the points. Undefined if they come from the sweep. */
   readonly experiment?: string;
 }
 
-/** The sweep first, which is of what the paper did, and not of what only the model has. */
+/**
+ * Returns the candidate data for a plot, the sweep first. The sweep only applies to plots that the paper
+ * has.
+ */
 function measuredFor(
   run: MeasuredRun,
   { x, y, series }: PaperPlot,
@@ -105,7 +111,7 @@ function measuredFor(
   return [...(series.length > 0 ? [{ points: run }] : []), ...results];
 }
 
-/** Undefined if there is nothing beside the paper. */
+/** Returns undefined if neither the model nor this run has data for the plot. */
 function paperView(
   { x, y, series, modelled }: PaperPlot,
   measured: readonly Measured[],
@@ -119,7 +125,7 @@ function paperView(
   const own = found?.own;
   const theirs = paperCurves(series);
   const computed = modelCurves(modelled, series);
-  // The model is of the paper's machines, and has its axes.
+  // The model simulates the paper's machines, so it shares the paper's axes.
   const large = [...theirs, ...computed];
   const across = paperAxis(x, large, own);
   const plot = (curves: readonly Curve[]): Panel => ({
@@ -144,7 +150,9 @@ function paperView(
   };
 }
 
-/** With all values of a knob that this run has, too, so that its plot has the same axis. */
+/**
+ * Builds the paper's x axis. If this run varies the same knob, the axis includes its values and is shared.
+ */
 function paperAxis(name: string, large: readonly Curve[], own: OwnSide | undefined): Axis {
   const { label, unit } = figureAxis(name);
   if (unit === 'per_s' && own?.common === undefined) return axisFor(figureAxis(name), large, 'x');
@@ -155,7 +163,7 @@ function paperAxis(name: string, large: readonly Curve[], own: OwnSide | undefin
   return { label: named.label, unit: named.unit, scale: scaleFor(ticks), ticks, includes: ticks };
 }
 
-/** The rate while something fails: the paper's, and the first trial of this run in which something did. */
+/** Plots the rate over time during a failure, for the paper and for this run's first trial with a failure. */
 function failureView(run: MeasuredRun, series: readonly PaperSeries[]): View | undefined {
   const own = timelineFigure(run)?.views.find(({ panels }) => panels[0].events?.length);
   if (own === undefined) return undefined;
@@ -195,11 +203,11 @@ function paperCurves(series: readonly PaperSeries[]): Curve[] {
 function keyOf(series: readonly PaperSeries[], { paper, model, run }: Sides): string {
   const readOff = series.filter(({ isReadOff }) => isReadOff).length;
   const which = readOff === series.length ? 'The' : 'Some of the';
-  const exactness = readOff === 0 ? '' : ` ${which} paper’s values were read off a plot.`;
-  if (run === undefined) return `Nothing of this was measured here.${exactness}`;
+  const exactness = readOff === 0 ? '' : ` ${which} paper’s values were read from a plot.`;
+  if (run === undefined) return `This was not measured locally.${exactness}`;
   const scales =
     paper && model
-      ? 'The model has the scale of the paper, this run has its own'
-      : 'Each side has a scale of its own';
-  return `${scales}: compare the shapes, not the heights.${exactness}`;
+      ? 'The model uses the paper’s scale, and this run has its own'
+      : 'Each plot has its own scale';
+  return `${scales}, so compare the shapes and not the heights.${exactness}`;
 }

@@ -1,17 +1,23 @@
-/** Latency by percentile, from the histograms, and service time beside it where the load had a rate. */
+/** Plots latency by percentile from the histograms, and also service time if the run had a target rate. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { combine, filtersOf, mainKnob } from './combinations.ts';
-import { highest, type Knob, knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
+import {
+  highest,
+  type Knob,
+  knobValue,
+  type MeasuredPoint,
+  type MeasuredRun,
+} from './measured-run.ts';
 import { type PercentileTable, parsePercentiles, valueAt } from './percentile-table.ts';
 import type { Curve, CurvePoint, Figure, View } from './plot.ts';
 import { capital, operationsIn, showKnob, timedOf, wordsOf } from './words.ts';
 
-/** Up to 99.99999 %. */
+/** The axis ends at 99.99999 %. */
 const NINES_MAX = 7;
-/** Steps for each nine: many curves have fewer, so that the page stays small. */
+/** Curve points per nine. Runs with many points use fewer, to limit the size of the page. */
 const STEPS = { few: 10, many: 5 };
 const FEW_POINTS = 100;
 
@@ -21,7 +27,7 @@ export function percentileFigure(run: MeasuredRun): Figure | undefined {
   const tables = readTables(run);
   if (tables.size === 0) return undefined;
   const knob = mainKnob(run);
-  // The curves of a single knob are few enough to stand together.
+  // If only one knob varies, its curves fit into a single view.
   const along = run.varying.length > 1 ? knob : undefined;
   const values = along?.values ?? [undefined];
   const views = values.map((value) => percentileView(run, tables, along, value));
@@ -36,7 +42,7 @@ export function percentileFigure(run: MeasuredRun): Figure | undefined {
   };
 }
 
-/** Those that are there: a histogram may be empty, or its file may not have been copied along. */
+/** Reads the histograms of all points. Skips a histogram that is empty or whose file is missing. */
 function readTables(run: MeasuredRun): Tables {
   const all = new Map<MeasuredPoint, Record<string, PercentileTable[]>>();
   for (const point of run.points) {
@@ -80,7 +86,9 @@ function percentileView(
   const key = [
     ...(run.file.repeats === 1 ? [] : ['Curves are medians of the repeats.']),
     `A curve ends where fewer than ten ${timed} took longer.`,
-    ...(hasRate ? ['Latency is measured from the scheduled start, service time from the actual start.'] : []),
+    ...(hasRate
+      ? ['Latency is measured from the scheduled start, service time from the actual start.']
+      : []),
   ].join(' ');
   return {
     name: along && value !== undefined ? showKnob(along.name, value) : 'all',
@@ -107,10 +115,11 @@ function lineOf(tables: readonly PercentileTable[], steps: number): CurvePoint[]
   return line;
 }
 
-/** Undefined unless every repeat carries it: a curve that changed its repeats on the way would jump. */
+/**
+ * Returns undefined unless every repeat has enough values, because a curve would jump if it lost a repeat.
+ */
 function medianAt(tables: readonly PercentileTable[], share: number): number | undefined {
   const values = tables.map((table) => valueAt(table, share));
   const known = values.filter((value) => value !== undefined);
   return known.length < values.length ? undefined : spreadOf(known).median;
 }
-

@@ -1,21 +1,21 @@
 /**
- * The percentile text of an HdrHistogram:
+ * Parses the percentile output of an HdrHistogram:
  *
  *        Value     Percentile TotalCount 1/(1-Percentile)
  *
  *       85.000 0.500000000000        512           2.00
  */
 
-/** Fewer values than these above a percentile say little about it. */
+/** A percentile is unreliable if fewer values than this lie above it. */
 const VALUES_ABOVE_MIN = 10;
 
 export interface PercentileTable {
   readonly count: number;
-  /** Percentiles from 0 to 1, in order, and the values that so many are at most. */
+  /** Ascending percentiles from 0 to 1, each with its value. */
   readonly rows: readonly (readonly [percentile: number, value: number])[];
 }
 
-/** Undefined if there is no row in it. */
+/** Returns undefined if the text has no rows. */
 export function parsePercentiles(text: string): PercentileTable | undefined {
   const rows: [number, number][] = [];
   let count = 0;
@@ -33,11 +33,11 @@ export function parsePercentiles(text: string): PercentileTable | undefined {
 }
 
 /**
- * The value that this share (0 to 1) is at most, between two rows as far from the one as the share is;
- * undefined where the count does not carry it.
+ * Returns the value at a percentile (0 to 1), interpolated linearly between rows. Returns undefined if too
+ * few values lie above that percentile.
  */
 export function valueAt({ rows, count }: PercentileTable, share: number): number | undefined {
-  // Ten of 100,000 are not quite 1 - 0.9999 of them, as floating point has it.
+  // Allow for rounding: in floating point, (1 - 0.9999) * 100,000 is slightly less than 10.
   if ((1 - share) * count < VALUES_ABOVE_MIN * (1 - 1e-6)) return undefined;
   const next = rows.findIndex(([percentile]) => percentile >= share - 1e-9);
   if (next < 1) return rows[next]?.[1];

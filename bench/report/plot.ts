@@ -1,54 +1,54 @@
 /**
- * What a plot is made of, between the figures of a run and the page that draws them.
+ * The data model of the plots. It is built from a run's metrics and drawn by the page.
  *
  *   Figure ── views to choose from ──▶ View ── one plot, or up to three side by side ──▶ Panel ──▶ Curve
  */
 
 export interface Figure {
-  /** In the address of the page: `report.html#latency`. */
+  /** The fragment identifier in the page's URL, as in `report.html#latency`. */
   readonly id: string;
   readonly title: string;
-  /** What the views differ in: `Latency`, `By`. */
+  /** The label of the view selector, such as `Latency` or `By`. */
   readonly choice: string;
   readonly views: readonly View[];
-  /** Index of the view that is shown first. */
+  /** The index of the view that is shown initially. */
   readonly first: number;
 }
 
 export interface View {
   readonly name: string;
   readonly panels: readonly Panel[];
-  /** What the plot shows, with its numbers. */
+  /** Results that cannot be read from the plot, as sentences. */
   readonly findings?: readonly string[];
-  /** How to read the plot. */
+  /** Explains how to read the plot. */
   readonly key: string;
-  /** Where there are too many curves for one plot; a curve has a value for each. */
+  /** Present if there are too many curves for one plot. Each curve has one value per filter. */
   readonly filters?: readonly Filter[];
 }
 
-/** A knob of which the reader chooses values. */
+/** A knob whose values the reader can select. */
 export interface Filter {
   readonly label: string;
   readonly values: readonly string[];
-  /** Of the values, for a legend: `2 clients`. */
+  /** The legend text of each value, such as `2 clients`. */
   readonly names: readonly string[];
-  /** Indexes of the values that are chosen first. */
+  /** The indexes of the values that are selected initially. */
   readonly chosen: readonly number[];
 }
 
 export interface Panel {
   readonly heading?: string;
-  /** Below the heading: what the values were measured on. */
+  /** Describes the hardware. Shown below the heading. */
   readonly note?: string;
   readonly x: Axis;
   readonly y: Axis;
   readonly curves: readonly Curve[];
   readonly events?: readonly PlotEvent[];
-  /** What the labels of the points are values of: `window`. */
+  /** The knob whose values label the points, such as `window`. */
   readonly labels?: string;
 }
 
-/** A moment that is marked across the plot. */
+/** A point in time that is marked with a vertical line. */
 export interface PlotEvent {
   readonly x: number;
   readonly text: string;
@@ -56,39 +56,39 @@ export interface PlotEvent {
 
 export interface Axis {
   readonly label: string;
-  /** As showValue has it. */
+  /** A unit that `showValue` accepts. */
   readonly unit: string;
-  /** `percentile`: from 0 to 100, and each further nine is as far as the one before. */
+  /** A `percentile` scale runs from 0 to 100 and gives each additional nine the same width. */
   readonly scale: 'linear' | 'log' | 'percentile' | 'words';
-  /** Only these are labelled: the values of a knob. */
+  /** If present, only these values are labelled. Used for the values of a knob. */
   readonly ticks?: readonly number[];
-  /** What the axis includes beside the curves, so that two panels have the same one. */
+  /** Extra values that the axis must cover, so that two panels can have the same axis. */
   readonly includes?: readonly number[];
-  /** Of `words`: what 0, 1, 2 … stand for. */
+  /** On a `words` scale, the labels of the coordinates 0, 1, 2 … */
   readonly words?: readonly string[];
 }
 
 export interface Curve {
   readonly name: string;
-  /** From 0; the page has a colour for each, and a quiet one for -1. */
+  /** An index into the page's palette, or -1 for grey. */
   readonly colour: number;
   readonly style: 'solid' | 'dashed' | 'dotted';
   /** The medians. */
   readonly line: readonly CurvePoint[];
-  /** Every repeat. */
+  /** The individual repeats. */
   readonly dots?: readonly (readonly [x: number, y: number])[];
   readonly isStepped?: boolean;
-  /** Indexes in the values of the filters of the view. */
+  /** The curve's value index for each filter of the view. */
   readonly values?: readonly number[];
-  /** A line to compare with, which was not measured and does not stretch the axes. */
+  /** True for a reference line, which is not measured and does not extend the axes. */
   readonly isGuide?: boolean;
 }
 
 export interface CurvePoint {
   readonly x: number;
   readonly y: number;
-  /** Least and most of the repeats. */
+  /** The minimum and maximum of the repeats. */
   readonly spread?: readonly [min: number, max: number];
-  /** Beside the point: `256`. */
+  /** Text shown next to the point, such as `256`. */
   readonly label?: string;
 }

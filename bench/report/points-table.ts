@@ -1,11 +1,11 @@
-/** All points with median, least and most of their repeats: as a table of the page, and as CSV. */
+/** Lists all points with the median, minimum and maximum of their repeats, as an HTML table and as CSV. */
 import { csv } from '../sweep/results-csv.ts';
 import { knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
 import { escapeHtml } from './page/escape.ts';
 import { showValue } from './page/numbers.ts';
 import { capital, describeFigure, showKnob, wordsOf } from './words.ts';
 
-/** Of the figures, in the order in which the trials name them. */
+/** Returns the names of all metrics, in the order in which the trials report them. */
 export function figureNames({ points }: MeasuredRun): string[] {
   return [...new Set(points.flatMap(({ figures }) => Object.keys(figures)))];
 }
@@ -20,7 +20,7 @@ export function pointsTable(run: MeasuredRun): string {
   const caption =
     run.file.repeats === 1
       ? 'Each point was measured once.'
-      : 'Medians of the repeats, and below them the least and the most.';
+      : 'Each cell shows the median of the repeats, with their minimum and maximum below it.';
   const rows = run.points.map((point) => pointRow(run, point, figures));
   return `<div class="scroll" role="region" aria-labelledby="points-title" tabindex="0">
 <table id="points">
@@ -57,7 +57,7 @@ function pointRow(run: MeasuredRun, measured: MeasuredPoint, figures: readonly s
   return `<tr>${knobs.join('')}${repeats}${cells.join('')}</tr>`;
 }
 
-/** All knobs, and three columns for each figure, named as in results.csv. */
+/** Has one column per knob and three per metric, named as in results.csv. */
 export function pointsCsv(run: MeasuredRun): string {
   const figures = figureNames(run);
   const knobs = [...new Set(run.points.flatMap(({ point }) => Object.keys(point.knobs)))];

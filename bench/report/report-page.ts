@@ -1,4 +1,6 @@
-/** The page: its head, a section for each figure, the table, and all that it needs to work by itself. */
+/**
+ * Builds the self-contained HTML of a report: the header, one section per plot, the tables and the scripts.
+ */
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -21,7 +23,7 @@ import { pointsCsv, pointsTable } from './points-table.ts';
 import { constantsSection, resultsSection } from './results-tables.ts';
 import { describeRun, type Fact, factsOf, notesOf, titleOf, warningsOf } from './run-facts.ts';
 
-/** What stands in tables beside those of a sweep. */
+/** Additional tables that are shown with the sweep's table. */
 export interface PageParts {
   readonly constants?: readonly Constant[];
   readonly experiments?: readonly ExperimentResults[];
@@ -35,7 +37,7 @@ export async function reportPage(
   const plotter = await readPlotter();
   const script = `${plotter.script}\n\n${pageScript()}`;
   const hash = createHash('sha256').update(script).digest('base64');
-  // Nothing may be fetched, and no other script may run, whatever a value says.
+  // Forbid all network requests and all other scripts, even if a value contains markup.
   const policy = `default-src 'none'; style-src 'unsafe-inline'; img-src data:; script-src 'sha256-${hash}'`;
   const title = escapeHtml(titleOf(run));
   const csv = escapeJson(pointsCsv(run));
@@ -58,7 +60,7 @@ ${pageStyle}
 ${headOf(run, title, experiments)}
 </header>
 <main>
-<noscript><p class="warning">The plots need JavaScript. All figures are in the table.</p></noscript>
+<noscript><p class="warning">The plots need JavaScript. All results are also in the table.</p></noscript>
 ${figures.map(figureSection).join('\n')}
 ${constants.length > 0 ? constantsSection(constants) : ''}
 ${tableSection(run)}
@@ -108,7 +110,7 @@ ${views.join('\n')}
 </section>`;
 }
 
-/** Buttons for a few views, a list for many or long ones. */
+/** Renders the view selector: radio buttons for a few short names, otherwise a drop-down list. */
 function choiceOf({ id, views, choice, first }: Figure): string {
   if (views.length < 2) return '';
   const label = escapeHtml(choice);
@@ -162,7 +164,7 @@ function panelElement(view: View, panel: Panel, place: string): string {
 
 function tableSection(run: MeasuredRun): string {
   if (run.file.points.length === 0) return '';
-  if (run.points.length === 0) return '<p>No trial has ended, so there are no figures.</p>';
+  if (run.points.length === 0) return '<p>No trial finished, so there are no results.</p>';
   return `<section aria-labelledby="points-title">
 <div class="heading"><h2 id="points-title">All points</h2>
 <a id="csv" download="points.csv" hidden>Download as CSV</a></div>
@@ -170,14 +172,16 @@ ${pointsTable(run)}
 </section>`;
 }
 
-/** The functions of page/ as they were compiled, so that the page can be read and changed. */
+/** Concatenates the compiled, unminified functions of page/, so that the page stays readable and editable. */
 function pageScript(): string {
   const modules = [numbers, escaping, axes, choosing, drawing, start];
   const functions = modules.flatMap((module) => Object.values(module));
   return `${functions.map(String).join('\n\n')}\n\nstartPage();\n`;
 }
 
-/** uPlot in a function whose parameter stands for the window's property, with its license. */
+/**
+ * Returns uPlot's style, and its script and license wrapped in a function that shadows `devicePixelRatio`.
+ */
 async function readPlotter(): Promise<{ script: string; style: string }> {
   const folder = dirname(dirname(createRequire(import.meta.url).resolve('uplot')));
   const [script, style, license] = await Promise.all(

@@ -1,4 +1,4 @@
-/** What the experiment of a paper has beside a sweep, as tables of the page: results, and constants. */
+/** Renders the experiment results and the constants of a paper's experiment as HTML tables. */
 
 import { humanise } from '../../cli/text/table.ts';
 import { listParameters } from '../harness/result-table.ts';
@@ -9,7 +9,7 @@ import { capital } from './words.ts';
 
 type Result = ExperimentResults['results'][number];
 
-/** Of one experiment, with its notes. */
+/** Renders the results and notes of one experiment. */
 export function resultsSection({ name, title, results, notes }: ExperimentResults): string {
   const hasLimit = results.some(({ limit }) => limit !== undefined);
   const heads = ['Result', 'With', 'Value', ...(hasLimit ? ['Limit'] : [])];
@@ -30,7 +30,7 @@ export function resultsSection({ name, title, results, notes }: ExperimentResult
   return section(name, title, `Results of the experiment ${name}.`, heads, rows) + list;
 }
 
-/** Median, least and most, or percentiles; then the same of others. */
+/** Lists a result's details (minimum and maximum, or percentiles), followed by the values of its peers. */
 function besides({ details = {}, detailsUnit, unit, peers = {} }: Result): string {
   const own = Object.entries(details).map(
     ([name, value]) => `${name} ${humanise(value, name === 'count' ? '' : (detailsUnit ?? unit))}`,
@@ -43,11 +43,11 @@ export function constantsSection(constants: readonly Constant[]): string {
   const rows = constants.map(({ what, paper, here }) =>
     [capital(what), paper, here].map(escapeHtml),
   );
-  const caption = 'Constants of this log, which need no measurement.';
+  const caption = 'Constants of this implementation. They are not measured.';
   return section('constants', 'Sizes and limits', caption, ['What', 'The paper', 'Here'], rows);
 }
 
-/** The cells are HTML. */
+/** Renders a section with a table. The cells must already be HTML. */
 function section(
   id: string,
   title: string,

@@ -1,4 +1,4 @@
-/** The head of a report: what was measured, where, and what the reader should know before believing it. */
+/** The header of a report: what was measured, on which machine, and warnings about the results. */
 
 import { SHARE_MIN } from '../../cli/run/other-load.ts';
 import { REPEATS_MIN } from '../compare/ratio.ts';
@@ -11,7 +11,7 @@ import { hasFigures, type MeasuredRun, reachesRate } from './measured-run.ts';
 import { showValue, threeDigits } from './page/numbers.ts';
 import { capital, listWords, operationsOf, showKnob, wordsOf } from './words.ts';
 
-/** Notes of trials that are listed one by one. */
+/** The maximum number of trial notes that the header lists. */
 const NOTES_MAX = 8;
 
 export interface Fact {
@@ -19,7 +19,7 @@ export interface Fact {
   readonly value: string;
   readonly meaning?: string;
   readonly isCode?: boolean;
-  /** In a row of its own. */
+  /** True if the fact spans a whole row. */
   readonly isWide?: boolean;
 }
 
@@ -27,7 +27,7 @@ function paperOf({ paper }: MeasuredRun['file']) {
   return paperExperiments.find(({ name }) => name === paper);
 }
 
-/** `Appends by clients, window and link`, or that of the experiment. */
+/** Returns a title such as `Appends by clients, window and link`, or the title of the paper's experiment. */
 export function titleOf({ file, varying }: MeasuredRun): string {
   const paper = paperOf(file);
   if (paper !== undefined) return `${paper.name}: ${paper.title}`;
@@ -41,11 +41,11 @@ export function titleOf({ file, varying }: MeasuredRun): string {
 
 type Experiments = readonly ExperimentResults[];
 
-/** What was varied, what was not, and how often it was measured. */
+/** Describes which knobs varied, which were fixed, and how often each point was measured. */
 export function describeRun({ file, varying }: MeasuredRun, experiments: Experiments = []): string {
   const names = listWords(experiments.map(({ name }) => name));
   if (file.points.length === 0) {
-    return names === '' ? 'Nothing was measured for this.' : `Measured by experiments: ${names}.`;
+    return names === '' ? 'This report has no measurements.' : `Measured by experiments: ${names}.`;
   }
   const { points, repeats, seconds, rate } = file;
   const times = repeats === 1 ? 'once' : `${repeats} times`;
@@ -55,7 +55,7 @@ export function describeRun({ file, varying }: MeasuredRun, experiments: Experim
       ? `One point, measured ${times} for ${length}`
       : `${points.length} points, each measured ${times} for ${length}`;
   const load =
-    rate === undefined ? 'as fast as it goes' : `at ${showValue(rate, 'per_s')} by the clock`;
+    rate === undefined ? 'at full speed' : `at a target rate of ${showValue(rate, 'per_s')}`;
   const varied = varying.map(
     ({ name, values }) => `${wordsOf(name)} ${listWords(values.map((one) => showKnob(name, one)))}`,
   );
@@ -66,7 +66,7 @@ export function describeRun({ file, varying }: MeasuredRun, experiments: Experim
     `${count}, ${load}.`,
     ...(varied.length > 0 ? [`Varied: ${varied.join('; ')}.`] : []),
     ...(fixed.length > 0
-      ? [`${points.length === 1 ? 'Knobs' : 'The same for all'}: ${fixed.join(', ')}.`]
+      ? [`${points.length === 1 ? 'Knobs' : 'Fixed'}: ${fixed.join(', ')}.`]
       : []),
   ].join(' ');
 }
@@ -97,16 +97,16 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
     { name: 'Date', value: machine.date.replace('T', ' ').replace('Z', ' UTC') },
   ];
   const hasSweep = file.points.length > 0;
-  // What a model computes is the same on every machine.
+  // The model's results do not depend on the machine.
   if (!hasSweep && experiments.length === 0) return always;
   return [
     ...always,
     {
-      name: 'Core to core',
+      name: 'Core-to-core latency',
       value: isCoreToCore(coreToCoreNs) ? showValue(coreToCoreNs, 'ns') : 'unknown',
       meaning: isCoreToCore(coreToCoreNs)
-        ? 'for a word to get from one core to another: what threads pay whenever one waits for another'
-        : 'the machine was too busy to measure how long a word takes from one core to another',
+        ? 'the time for a write to reach another core, which a thread pays whenever it waits for another'
+        : 'the machine was too busy to measure it',
     },
     ...(others.length > 0 ? [otherLoadFact(others)] : []),
     ...(hasSweep ? [repeatsFact(repeats, seed)] : []),
@@ -116,7 +116,7 @@ export function factsOf({ file }: MeasuredRun, experiments: Experiments = []): F
 function paperFacts(file: MeasuredRun['file']): Fact[] {
   const paper = paperOf(file);
   if (paper === undefined) return [];
-  const name = `The paper on ${paper.name.startsWith('C') ? 'CORFU' : 'Tango'}`;
+  const name = `The ${paper.name.startsWith('C') ? 'CORFU' : 'Tango'} paper`;
   return [
     { name, value: paper.paper, isWide: true },
     { name: 'Here', value: paper.here, isWide: true },
@@ -130,7 +130,7 @@ function repeatsFact(repeats: number, seed: string | undefined): Fact {
 
 function otherLoadFact(others: readonly number[]): Fact {
   const { median, max } = spreadOf(others);
-  const meaning = `of the processor time, and at most ${percent(max)} during a trial`;
+  const meaning = `of the CPU time, and at most ${percent(max)} during a trial`;
   return { name: 'Other load', value: percent(median), meaning };
 }
 
@@ -138,14 +138,14 @@ function percent(share: number): string {
   return `${share < 0.1 ? threeDigits(Math.round(share * 1000) / 10) : Math.round(share * 100)} %`;
 }
 
-/** As given, `--seed 7` or `--seed=7`. */
+/** Finds the seed in the command line, given as `--seed 7` or `--seed=7`. */
 function seedOf(command: readonly string[]): string | undefined {
   const index = command.indexOf('--seed');
   if (index >= 0) return command[index + 1];
   return command.find((word) => word.startsWith('--seed='))?.slice('--seed='.length);
 }
 
-/** Sentences, the gravest first. */
+/** Returns the warnings as sentences, the most serious first. */
 export function warningsOf(run: MeasuredRun, experiments: Experiments = []): string[] {
   const { file } = run;
   const planned = file.points.length * file.repeats;
@@ -156,10 +156,10 @@ export function warningsOf(run: MeasuredRun, experiments: Experiments = []): str
   if (missing > 0) {
     const points = file.points.length - run.points.length;
     const without =
-      points === 0 ? '' : `; ${points} of ${file.points.length} points have no figures`;
+      points === 0 ? '' : `; ${points} of ${file.points.length} points have no results`;
     warnings.push(`Incomplete: ${missing} of ${planned} trials are missing${without}.`);
   }
-  if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are left out.`);
+  if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
   if (file.rate !== undefined) warnings.push(...missedRate(run, file.rate));
   const disturbed = done.filter(({ otherLoad }) => otherLoad > SHARE_MIN).length;
   if (disturbed > 0) {
@@ -167,12 +167,12 @@ export function warningsOf(run: MeasuredRun, experiments: Experiments = []): str
     const trials =
       disturbed === done.length ? 'every trial' : `${disturbed} of ${done.length} trials`;
     warnings.push(
-      `Others used the machine: more than ${percent(SHARE_MIN)} of it in ${trials}, up to ${most}.`,
+      `Other processes used over ${percent(SHARE_MIN)} of the CPU in ${trials}, up to ${most}.`,
     );
   }
   if (file.repeats < REPEATS_MIN && done.length > 0) {
     const times = file.repeats === 1 ? 'once' : 'twice';
-    warnings.push(`Each point was measured ${times}, so nothing tells a difference from chance.`);
+    warnings.push(`Each point was measured ${times}, so differences may be noise.`);
   }
   return warnings;
 }
@@ -181,9 +181,11 @@ function experimentWarnings(file: MeasuredRun['file'], experiments: Experiments)
   const names = experiments.map(({ name }) => name);
   const missing = (paperOf(file)?.experiments ?? []).filter((name) => !names.includes(name));
   return [
-    ...(missing.length > 0 ? [`Incomplete: there are no results of ${listWords(missing)}.`] : []),
+    ...(missing.length > 0
+      ? [`Incomplete: the results of ${listWords(missing)} are missing.`]
+      : []),
     ...(experiments.some(({ quick }) => quick)
-      ? ['The experiments ran at smoke sizes, whose figures mean little.']
+      ? ['The experiments ran with --quick, so their results are not meaningful.']
       : []),
   ];
 }
@@ -199,12 +201,12 @@ function missedRate(run: MeasuredRun, rate: number): string[] {
   const where = points.length === 1 ? '' : ` at ${some}`;
   const least = showValue(Math.min(...missed), 'per_s');
   return [
-    `The rate of ${showValue(rate, 'per_s')} was not reached${where}: ${least} at the least. ` +
-      'Latency grows there for as long as the load lasts, and says little.',
+    `The rate of ${showValue(rate, 'per_s')} was not reached${where}; the lowest was ${least}. ` +
+      'Latency then grows for as long as the trial runs, so it is not meaningful.',
   ];
 }
 
-/** What the trials themselves had to say. */
+/** Returns the notes that the trials reported. */
 export function notesOf({ file }: MeasuredRun): string[] {
   const notes = sumUpNotes(file.trials);
   if (notes.length <= NOTES_MAX) return notes;

@@ -1,4 +1,4 @@
-/** Operations over time in the trials in which something was killed or replaced. */
+/** Plots the rate over time for trials in which a thread was killed or replaced. */
 import type { RunTrial } from '../sweep/run-file.ts';
 import type { TimelineRow } from '../sweep/trial.ts';
 import { knobValue, type MeasuredPoint, type MeasuredRun } from './measured-run.ts';
@@ -6,7 +6,7 @@ import { showValue } from './page/numbers.ts';
 import type { CurvePoint, Figure, View } from './plot.ts';
 import { capital, describeKnob, operationsOf } from './words.ts';
 
-/** Trials with a plot of their own: the page stays small. */
+/** The maximum number of trials that get a plot, to limit the size of the page. */
 const TRIALS_MAX = 60;
 
 export function timelineFigure(run: MeasuredRun): Figure | undefined {
@@ -16,7 +16,7 @@ export function timelineFigure(run: MeasuredRun): Figure | undefined {
     .slice(0, TRIALS_MAX)
     .map(({ point, trial }) => timelineView(run, point, trial, trial.timeline ?? []));
   if (!views.some(({ panels }) => panels[0].events?.length)) return undefined;
-  return { id: 'timeline', title: 'While something fails', choice: 'Trial', first: 0, views };
+  return { id: 'timeline', title: 'Rate during failures', choice: 'Trial', first: 0, views };
 }
 
 function timelineView(
@@ -39,7 +39,7 @@ function timelineView(
     name: [...knobs, `repeat ${repeat}`].join(', '),
     panels: [
       {
-        x: { label: 'Since the load began', unit: 'ms', scale: 'linear' },
+        x: { label: 'Time since the start', unit: 'ms', scale: 'linear' },
         y: { label: capital(operations), unit: 'per_s', scale: 'linear' },
         curves: [{ name: '', colour: 0, style: 'solid', line, isStepped: true }],
         events,
@@ -47,7 +47,7 @@ function timelineView(
     ],
     findings:
       events.length > 0 ? describeSilences(silencesOf(rows), operations) : ['Nothing failed.'],
-    key: `Each step is an interval of ${step}; an event is marked at the start of its own.`,
+    key: `Each step is an interval of ${step}. An event is marked at the start of its interval.`,
   };
 }
 
@@ -63,14 +63,14 @@ function typicalMs(rows: readonly TimelineRow[]): number {
 export interface Silence {
   readonly event: string;
   readonly atMs: number;
-  /** The longest time in which nothing ended, from the event on and before the next; 0: there was none. */
+  /** The longest time without a completed operation between this event and the next. May be 0. */
   readonly ms: number;
   readonly isToTheEnd: boolean;
 }
 
 /**
- * After each event. An interval without operations is silent as a whole, so that the silence is at least as
- * long; how much of its neighbours belongs to it is unknown.
+ * Returns the outage after each event. Only intervals without any completed operation count, so the result
+ * is a lower bound: the outage may extend into the neighbouring intervals.
  */
 export function silencesOf(rows: readonly TimelineRow[]): Silence[] {
   return rows.flatMap(({ event }, index) => {
@@ -92,7 +92,7 @@ export function silencesOf(rows: readonly TimelineRow[]): Silence[] {
   });
 }
 
-/** A sentence for each kind of event. */
+/** Returns one sentence per kind of event. */
 function describeSilences(silences: readonly Silence[], operations: string): string[] {
   return [...new Set(silences.map(({ event }) => event))].map((event) => {
     const same = silences.filter((one) => one.event === event);
@@ -101,8 +101,8 @@ function describeSilences(silences: readonly Silence[], operations: string): str
     const what = `${capital(event)} ${when}`;
     const lengths = same.map(({ ms }) => ms);
     const [least, most] = [Math.min(...lengths), Math.max(...lengths)];
-    if (most === 0) return `${what}: ${operations} end in every interval.`;
-    const end = same.some(({ isToTheEnd }) => isToTheEnd) ? ', up to the end' : '';
+    if (most === 0) return `${what}: ${operations} completed in every interval.`;
+    const end = same.some(({ isToTheEnd }) => isToTheEnd) ? ', until the end of the trial' : '';
     const length = showValue(least, 'ms');
     const range = least === most ? `at least ${length}` : `${length} to ${showValue(most, 'ms')}`;
     return `${what}: no ${operations} for ${range}${end}.`;

@@ -1,4 +1,4 @@
-/** Names of knobs, figures and workloads in plain English. */
+/** English names for knobs, metrics and workloads. */
 import type { KnobValue, Point } from '../sweep/trial.ts';
 import { showBytes, showCount } from './page/numbers.ts';
 
@@ -12,19 +12,19 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   views: 'changes',
 };
 
-/** What a workload does many of: `appends`. */
+/** Returns the plural name of a workload's operation, such as `appends`. */
 export function operationsOf(workload: string): string {
   return OPERATIONS[workload] ?? 'operations';
 }
 
-/** Of all points of a run together. */
+/** Returns the operation name that all points share, or `operations` if they differ. */
 export function operationsIn(points: readonly { readonly point: Point }[]): string {
   const names = new Set(points.map(({ point }) => operationsOf(point.workload)));
   const [name] = names;
   return names.size === 1 ? name : 'operations';
 }
 
-/** What a latency is of, where that is not what the rate counts: `plays`. */
+/** Returns what a workload's latency measures. For playback, this differs from what the rate counts. */
 export function timedOf(workload: string): string {
   return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
 }
@@ -53,11 +53,11 @@ const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   operation: (value) => `${value}s`,
   fresh: (value) => `a fresh ${value}`,
   kill: (value) => KILLED[value] ?? `the ${value} killed`,
-  burst: (value) => `${value} in one go`,
-  killEveryMs: (value) => `a death every ${value} ms`,
+  burst: (value) => `bursts of ${value}`,
+  killEveryMs: (value) => `a kill every ${value} ms`,
 };
 
-/** What is counted, with a word for one of it. */
+/** Knobs that are counts, each with its singular noun. */
 const COUNTED: Readonly<Record<string, string>> = {
   clients: 'client',
   calls: 'call',
@@ -74,7 +74,7 @@ const COUNTED: Readonly<Record<string, string>> = {
   objects: 'object',
 };
 
-/** Whole numbers below a million with all their digits, bytes in their unit. */
+/** Formats a knob value. Numbers below a million have all their digits, and byte counts get a unit. */
 export function showKnob(name: string, value: KnobValue | undefined): string {
   if (value === undefined) return '–';
   if (typeof value === 'string') return value;
@@ -82,7 +82,7 @@ export function showKnob(name: string, value: KnobValue | undefined): string {
   return value < 1e6 ? value.toLocaleString('en') : showCount(value);
 }
 
-/** To stand after `with`: `2 clients`, `a window of 256`, `the direct link`. */
+/** Returns a phrase that can follow `with`: `2 clients`, `a window of 256`, `the direct link`. */
 export function describeKnob(name: string, value: KnobValue | undefined): string {
   const shown = showKnob(name, value);
   if (Object.hasOwn(PHRASES, name)) return PHRASES[name](shown);
@@ -90,7 +90,7 @@ export function describeKnob(name: string, value: KnobValue | undefined): string
   return `${wordsOf(name)} ${shown}`;
 }
 
-/** `entryBytes` is `entry bytes`. */
+/** Splits a name into words: `entryBytes` becomes `entry bytes`. */
 export function wordsOf(name: string): string {
   return name
     .replace(/_/g, ' ')
@@ -98,7 +98,7 @@ export function wordsOf(name: string): string {
     .toLowerCase();
 }
 
-/** `a, b and c`. */
+/** Joins words as `a, b and c`. */
 export function listWords(words: readonly string[]): string {
   if (words.length < 2) return words.join('');
   return `${words.slice(0, -1).join(', ')} and ${words[words.length - 1]}`;
@@ -111,15 +111,15 @@ export function capital(text: string): string {
 const UNITS = ['per_s', 'percent', 'bytes', 'ns', 'us', 'ms', 's'] as const;
 
 export interface FigureWords {
-  /** `latency, 99 %`. */
+  /** The label for an axis or column, such as `latency, 99 %`. */
   readonly label: string;
-  /** The same in a sentence, after `the`: `99th percentile of the latency`, `median gap`. */
+  /** The name within a sentence, after `the`, such as `p99 latency` or `median gap`. */
   readonly phrase: string;
-  /** As showValue has it. */
+  /** A unit that `showValue` accepts. */
   readonly unit: string;
 }
 
-/** Of a figure's name, as `latency_p99_us`. */
+/** Describes a metric, given its name, such as `latency_p99_us`. */
 export function describeFigure(name: string): FigureWords {
   const unit = UNITS.find((one) => name.endsWith(`_${one}`)) ?? '';
   const bare = unit === '' ? name : name.slice(0, -unit.length - 1);
@@ -129,7 +129,7 @@ export function describeFigure(name: string): FigureWords {
     return { label: `${wordsOf(whole)}, ${part}`, phrase, unit };
   }
   const [, what, digits] = /^(.*)_p(\d+)$/.exec(bare) ?? [];
-  // `aborted` is a count, and `aborted_percent` stands beside it.
+  // The `%` distinguishes `aborted_percent` from the count `aborted`.
   const label = unit === 'percent' ? `${wordsOf(bare)}, %` : wordsOf(bare);
   if (what === undefined) return { label, phrase: wordsOf(bare), unit };
   const quantity = what === 'service' ? 'service time' : wordsOf(what);
@@ -139,8 +139,7 @@ export function describeFigure(name: string): FigureWords {
   return { label: `${quantity}, ${percent}\u00a0%`, phrase, unit };
 }
 
-/** `999` is 99.9. */
+/** Converts `999` to `99.9`. */
 function percentOf(digits: string): string {
   return digits.length > 2 ? `${digits.slice(0, 2)}.${digits.slice(2)}` : digits;
 }
-

@@ -7,12 +7,7 @@ import * as assert from 'uvu/assert';
 import type { RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue } from '../sweep/trial.ts';
 import type { Figure } from './plot.ts';
-import {
-  type MadeUpRun,
-  makeUpRun,
-  shapes,
-  writeHistograms,
-} from './testing/made-up-runs.ts';
+import { type MadeUpRun, makeUpRun, shapes, writeHistograms } from './testing/made-up-runs.ts';
 import { writeReport } from './write-report.ts';
 
 const report = suite('report of a sweep');

@@ -1,5 +1,5 @@
 /**
- * `report.html`: one file with everything in it, which loads nothing.
+ * Writes `report.html`, a self-contained file that loads no other resources.
  *
  *   a sweep, a model, experiments ──▶ figures (plot.ts) ──▶ page with uPlot and the code of page/
  */
@@ -17,12 +17,12 @@ import { percentileFigure } from './percentile-figure.ts';
 import { reportPage } from './report-page.ts';
 import { timelineFigure } from './timeline-figure.ts';
 
-/** What the experiment of a paper has beside a sweep, or instead of one. */
+/** The results that a paper's experiment has in addition to a sweep, or instead of one. */
 export interface ReportParts extends Omit<PaperParts, 'compared'> {
   readonly constants?: readonly Constant[];
 }
 
-/** Of a run whose histograms are in the folder. A browser that reads the page meanwhile gets a whole one. */
+/** Writes the report into the folder with the run's histograms. Replaces an existing report atomically. */
 export async function writeReport(
   folder: string,
   file: RunFile,

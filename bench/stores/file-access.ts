@@ -1,4 +1,7 @@
-/** lmdb and SQLite: a file that threads share. On the disk each write waits for it, in memory none does. */
+/**
+ * Adapters for lmdb and SQLite, whose file all threads share. Writes are synced only if the file is on
+ * disk.
+ */
 import {
   type KeyedCalls,
   type ObjectAccess,
@@ -12,14 +15,14 @@ export interface FilePlace {
   readonly store: 'lmdb' | 'sqlite';
   readonly path: string;
   readonly isOnDisk: boolean;
-  /** Its keys are strings, whatever the types of the calls say. */
+  /** True if the keys are strings, even though the calls are typed with numbers. */
   readonly hasTextKeys?: boolean;
 }
 
 export interface FileStore extends AsyncDisposable {
   readonly blocking: KeyedCalls;
   readonly awaited?: KeyedCalls;
-  /** Makes blocking calls as one transaction. */
+  /** Runs the blocking calls of `body` as one transaction. */
   readonly transact: (body: () => void) => void;
 }
 
@@ -41,7 +44,7 @@ interface Entry {
   readonly value: number;
 }
 
-/** What is used of lmdb's database. */
+/** The part of lmdb's database that the benchmarks use. */
 interface LmdbDatabase {
   get(key: number): number | undefined;
   put(key: number, value: number): Promise<boolean>;
@@ -49,10 +52,13 @@ interface LmdbDatabase {
   remove(key: number): Promise<boolean>;
   removeSync(key: number): boolean;
   getRange(options: { start?: number; limit: number }): Iterable<Entry>;
-  /** Those of one turn are one transaction. */
+  /** lmdb batches the callbacks of one event-loop tick into one transaction. */
   transaction<T>(body: () => T): Promise<T>;
   transactionSync<T>(body: () => T): T;
-  /** The next read sees the newest state; without it, that of the first read in this turn. */
+  /**
+   * Makes the next read see the latest state. Otherwise all reads of a tick see the state at its first
+   * read.
+   */
   resetReadTxn(): void;
   close(): Promise<void>;
 }
@@ -61,13 +67,13 @@ interface Lmdb {
   open(options: object): LmdbDatabase;
 }
 
-/** Room in the address space; touched as it is used. */
+/** The size of the memory map. It only reserves address space until it is used. */
 const MAP_BYTES = 2 ** 33;
-/** Has the key of the next value that is pushed: integers as keys have no range backwards in lmdb 3.5. */
+/** The key that stores the next key to push. lmdb 3.5 cannot iterate backwards over integer keys. */
 const NEXT = 2 ** 32 - 1;
 
 function openLmdb({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
-  // Its own default tells of a write before it is on the disk.
+  // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
   const options = { path, noSubdir: true, noSync: !isOnDisk, overlappingSync: false };
   const database = (loadPeer('lmdb') as Lmdb).open({
     ...options,
@@ -103,7 +109,7 @@ function openLmdb({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {
     if (first !== undefined) database.removeSync(first.key);
     return first?.value;
   };
-  // A look first: most often there is nothing.
+  // Check before opening a write transaction, because the queue is usually empty.
   const isEmpty = (): boolean => newest(firstPushed) === undefined;
   const reads = {
     get: (key: number) => newest(() => database.get(key)),
@@ -138,7 +144,7 @@ interface Statement {
   run(...parameters: number[]): unknown;
 }
 
-/** What is used of better-sqlite3's database. */
+/** The part of better-sqlite3's database that the benchmarks use. */
 interface SqliteDatabase {
   pragma(text: string): unknown;
   exec(text: string): unknown;
@@ -149,7 +155,7 @@ interface SqliteDatabase {
 
 type Sqlite = new (path: string, options: { timeout: number }) => SqliteDatabase;
 
-/** Longer than any wait for another thread's write; one that gives up would be cheap. */
+/** Longer than any wait for another thread's write. A write that timed out would inflate the rate. */
 const BUSY_MS_MAX = 60_000;
 
 function openSqlite({ path, isOnDisk, hasTextKeys }: FilePlace): FileStore {

@@ -1,7 +1,8 @@
 /**
- * The other side of docs/guides/moving.md, against the real stores: the ten things print what they claim,
- * and what they leave, with some awkward data, comes through `tangolog import`. A store that is not installed
- * (`npm ci --prefix bench/peers`) is skipped; with `PEERS=1` it fails its test instead.
+ * Runs the peer programs of docs/guides/moving.md and its sub-pages against the real stores. Checks that
+ * the ten example tasks print the documented output, and that their data, plus some awkward cases, survives
+ * `tangolog import`. A store that is not installed (`npm ci --prefix bench/peers`) is skipped, unless
+ * `PEERS=1` is set, in which case its test fails.
  */
 import { deepStrictEqual } from 'node:assert';
 import { spawnSync } from 'node:child_process';
@@ -49,7 +50,7 @@ function run(args: readonly string[], env = {}) {
   return spawnSync(process.execPath, args, { ...options, encoding: 'utf8', maxBuffer: 2 ** 26 });
 }
 
-/** The program must succeed. Returns its output. */
+/** Runs a program, asserts that it succeeds, and returns its output. */
 function node(args: readonly string[], env = {}): string {
   const { status, stdout, stderr } = run(args, env);
   assert.is(status, 0, stderr);
@@ -61,7 +62,10 @@ function evaluate(program: string, env = {}): string {
   return node(['more.mjs'], env);
 }
 
-/** Runs a script that must list exactly what `leftOut` matches, and then exit with 1. Returns its lines. */
+/**
+ * Runs an export script and returns its output. Asserts that it lists exactly `leftOut`, and exits with 1
+ * if any.
+ */
 function exported(args: readonly string[], leftOut: readonly RegExp[] = []): string {
   const { status, stdout, stderr } = run(args);
   const listed = stderr.split('\n').filter((line) => line !== '');
@@ -87,7 +91,7 @@ function imported(lines: string): Promise<Tango> {
   return open({ directory });
 }
 
-/** Writes the programs of a page, and runs its ten things. */
+/** Writes the programs of a page, runs its ten example tasks, and checks their output. */
 function tenThings(page: string, env = {}): void {
   const [things] = writePrograms(`moving-${page}`);
   const output = node([things.name], env);
@@ -102,7 +106,7 @@ async function entriesOf(tango: Tango, name: string): Promise<unknown[]> {
   return [...(await tango.sortedMap(name))];
 }
 
-/** Its addon is built for one version of Node. */
+/** Also checks that the addon loads, because it is built for one version of Node. */
 function hasSqlite(): boolean {
   try {
     const database = loadPeer('better-sqlite3') as (() => { close(): unknown }) | undefined;
@@ -113,7 +117,7 @@ function hasSqlite(): boolean {
   }
 }
 
-inLongRun(guides)('lines keep what JSON loses, and are refused without their end', async () => {
+inLongRun(guides)('exports values that JSON loses, and rejects a truncated export', async () => {
   const source = `[undefined, 1n, -Infinity, -0, new Date(7), new Map([[1, new Set([2n])]]), { $Date: 1 },
     /a/g, [1, , 2], Uint8Array.of(1), Float32Array.of(1, 2).subarray(1), new ArrayBuffer(1)]`;
   const program = `import { end, write } from './lines.mjs';
@@ -123,7 +127,7 @@ inLongRun(guides)('lines keep what JSON loses, and are refused without their end
   deepStrictEqual((await tango.register('r')).get(), runInThisContext(source));
 });
 
-inLongRun(guides)('lines list the values that cannot be stored, and keep the others', async () => {
+inLongRun(guides)('lists the values that cannot be stored, and exports the others', async () => {
   const program = `import { end, write } from './lines.mjs';
     const cycle = {};
     cycle.self = cycle;
@@ -138,7 +142,7 @@ inLongRun(guides)('lines list the values that cannot be stored, and keep the oth
 
 const hasLmdb = isPeerInstalled('lmdb');
 
-testIf(hasLmdb, 'lmdb: every database and every key arrives', async () => {
+testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
   tenThings('lmdb');
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'old' });
@@ -182,7 +186,7 @@ testIf(hasLmdb, 'lmdb: every database and every key arrives', async () => {
   assert.equal((await tango.sortedMap('users')).get('bob'), { city: 'Oslo' });
 });
 
-testIf(hasLmdb, 'lmdb: what does not arrive is listed', async () => {
+testIf(hasLmdb, 'lmdb: lists what cannot be imported', async () => {
   writePrograms('moving-lmdb');
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'old' });
@@ -262,7 +266,7 @@ testIf(hasSqlite(), 'better-sqlite3', async () => {
 
 const redis = findRedis(['ioredis', 'bullmq']);
 
-/** `body` gets the server's socket, and a function that runs statements against the server. */
+/** `body` receives the server's socket, and a function that runs statements against the server. */
 function testRedis(
   name: string,
   body: (socket: string, execute: (statements: string) => void) => Promise<void>,
@@ -281,7 +285,7 @@ function testRedis(
   });
 }
 
-testRedis('Redis: keys of every type arrive, and the rest is listed', async (socket, execute) => {
+testRedis('Redis: imports keys of every type, and lists the rest', async (socket, execute) => {
   tenThings('redis', { REDIS_URL: socket });
   execute(`await connection.multi().set('bytes', Buffer.of(255), 'PXAT', 9e12).set(Buffer.of(254), '')
     .hset('hash', '$a', 'b').hset('binary', Buffer.of(254), 'a', Buffer.of(255), Buffer.of(255))
@@ -310,7 +314,7 @@ testRedis('Redis: keys of every type arrive, and the rest is listed', async (soc
     deepStrictEqual(keys.get(key), value);
   }
   assert.equal([keys.expiresAt('bytes'), keys.expiresAt('hash')], [9e12, undefined]);
-  // Fields have deadlines from Redis 7.4 on. The key `old` marks a server without them.
+  // Hash fields can expire since Redis 7.4. The key `old` marks a server without that feature.
   execute(`await connection.xadd('stream', '*', 'a', 1);
     await connection.call('HEXPIRE', 'hash', 9999, 'FIELDS', 1, '$a').catch(() => connection.set('old', 1));
     await connection.multi().select(3).set('a', 1).exec()`);
@@ -319,7 +323,7 @@ testRedis('Redis: keys of every type arrive, and the rest is listed', async (soc
   exported(['from-redis.mjs', socket], [/'stream', a stream/, /database 3/, ...deadlines]);
 });
 
-testRedis('BullMQ: every queue arrives, with its jobs in order', async (socket, execute) => {
+testRedis('BullMQ: imports every queue with its jobs in order', async (socket, execute) => {
   execute(`const worker = new Worker('mail', null, { connection });
     await mail.add('a', 'failed');
     await (await worker.getNextJob('token')).moveToFailed(new Error('no such address'), 'token');
@@ -362,7 +366,7 @@ testRedis('BullMQ: every queue arrives, with its jobs in order', async (socket, 
   exported(['from-redis.mjs', socket, 'mial', 'empty'], leftOut);
 });
 
-testRedis('BullMQ: what jobs cannot do here is listed', async (socket, execute) => {
+testRedis('BullMQ: lists unsupported job features', async (socket, execute) => {
   execute(`const add = (jobId, options) => mail.add('a', 0, { jobId, attempts: 3, ...options });
     await add('fixed', { backoff: 500 });
     await add('once', { backoff: 500, attempts: 2 });

@@ -7,13 +7,13 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { KeptServer } from './kept-server.ts';
 
 const TEST_MS_MAX = 60_000;
-/** Answers every question with its own word, and says much meanwhile. */
+/** An echo server that also prints a lot of output. */
 const ECHO = `
   const { createServer } = require('node:net');
   console.log('word '.repeat(1e5));
   createServer((socket) => socket.pipe(socket)).listen(process.argv[1]);`;
 
-/** Of which the last two lines fit what is kept. */
+/** A script whose last two lines fit into the retained output. */
 const SAYS_MUCH = 'printf "%0900d\\n" 1 2; echo bad option --xyz >&2; exit 3';
 
 const server = suite('kept server');
@@ -29,22 +29,19 @@ function start(command: (socket: string) => readonly string[]): {
   return { folder, started: within(TEST_MS_MAX, 'the start of a server', started) };
 }
 
-server('serves, and leaves nothing behind', async () => {
+server('starts a server and removes its folder afterwards', async () => {
   const { folder, started } = start((socket) => [process.execPath, '-e', ECHO, socket]);
   await (await started)[Symbol.asyncDispose]();
   assert.not(existsSync(folder));
 });
 
-server('rejects with the last words of a server that ends at once', async () => {
+server('rejects with the last output of a server that exits immediately', async () => {
   const { folder, started } = start(() => ['sh', '-c', SAYS_MUCH]);
   try {
     await started;
     assert.unreachable('there is no server');
   } catch (error) {
-    assert.is(
-      (error as Error).message,
-      `echo has ended: ${'2'.padStart(900, '0')}\nbad option --xyz`,
-    );
+    assert.is((error as Error).message, `echo exited: ${'2'.padStart(900, '0')}\nbad option --xyz`);
   }
   assert.not(existsSync(folder));
 });

@@ -1,6 +1,6 @@
 /**
- * A server that is measured: it has a folder to itself, and both are gone once this process lets go of it or
- * has ended, however that came about.
+ * Runs a server for a benchmark in its own folder. The server and the folder are removed when this process
+ * disposes of the server or exits for any reason.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,8 +8,8 @@ import { connect, type NetConnectOpts } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 
 /**
- * A shell that ends the server once its standard input is closed, or at a signal. The server
- * alone has its standard error, which so ends with it.
+ * A shell script that kills the server when the script's standard input closes or it receives a signal.
+ * Only the server retains the standard error pipe, so that pipe closes when the server exits.
  */
 const KEEPER = `
   trap : HUP INT TERM
@@ -22,20 +22,20 @@ const KEEPER = `
   wait $!
   rm -rf "$folder"`;
 const START_MS_MAX = 30_000;
-/** A connection that was made too early may never be answered. */
+/** The timeout of one readiness probe. A connection that is made too early may never be answered. */
 const ANSWER_MS_MAX = 1000;
 const LOOK_MS = 20;
-/** Of what the server says: the end tells why there is none. */
+/** The number of trailing characters of the server's output that are retained for error messages. */
 const WORDS_MAX = 1000;
 
 export interface ServerPlan {
-  /** For errors. */
+  /** The name in error messages. */
   readonly name: string;
   readonly folder: string;
   readonly command: readonly string[];
-  /** Where it listens. */
+  /** The address on which the server listens. */
   readonly address: NetConnectOpts;
-  /** What it is asked there, and how its answer begins once it serves clients. */
+  /** The readiness probe: a request, and the prefix of the reply that a ready server sends. */
   readonly question: string;
   readonly answer: string;
 }
@@ -60,7 +60,7 @@ export class KeptServer implements AsyncDisposable {
     this.#exited = once(keeper, 'exit');
   }
 
-  /** Resolves once it serves clients; rejects with its last words if it ends before. */
+  /** Resolves when the server is ready. If it exits first, rejects with the end of its output. */
   static async start(plan: ServerPlan): Promise<KeptServer> {
     const server = new KeptServer(plan);
     try {
@@ -81,7 +81,7 @@ export class KeptServer implements AsyncDisposable {
     const { name, address } = plan;
     const endMs = performance.now() + START_MS_MAX;
     while (performance.now() < endMs) {
-      if (this.#hasEnded) throw new Error(`${name} has ended: ${this.#lastWords()}`);
+      if (this.#hasEnded) throw new Error(`${name} exited: ${this.#lastWords()}`);
       if (await answers(plan)) return;
       await setTimeout(LOOK_MS);
     }
@@ -89,7 +89,7 @@ export class KeptServer implements AsyncDisposable {
     throw new Error(`${name} does not answer: ${where}: ${this.#lastWords()}`);
   }
 
-  /** Whole lines. */
+  /** Returns the retained output, without a leading partial line. */
   #lastWords(): string {
     const isCut = this.#words.length === WORDS_MAX;
     return this.#words.slice(isCut ? this.#words.indexOf('\n') + 1 : 0).trim();

@@ -1,6 +1,6 @@
 /**
- * What the workload `objects` needs of a store: reads and writes of one object, blocking or awaited. Stores
- * that know keys and numbers alone make all kinds of objects from these.
+ * The interface between the `objects` workload and a store: blocking or async reads and writes of one
+ * object. For stores that only map keys to numbers, every kind of object is built from keyed calls.
  */
 import type { KnobDefinition } from '../workloads/workload.ts';
 
@@ -23,40 +23,40 @@ export const kindKnob: KnobDefinition = {
   values: KINDS,
 };
 
-/** Entries of a sorted map that one read gives. */
+/** The number of entries that one read of a sorted map returns. */
 export const RANGE = 10;
 
 /**
- * Of one object. Each gives a promise, or has taken effect when it returns. A queue is written at its end and
- * read by taking its first element; a lock is acquired and released by either.
+ * The operations on one object. Each either returns a promise or has taken effect when it returns. For a
+ * queue, `write` pushes and `read` removes the first element. For a lock, both acquire and release it.
  */
 export interface ObjectCalls {
   read(key: number): unknown;
-  /** `number`: of the write. */
+  /** @param number The sequence number of the write, which is also the written value. */
   write(key: number, number: number): unknown;
 }
 
-/** The forms in which a store can be asked; one of them is there at least. */
+/** The call styles that a store supports. At least one of `blocking` and `awaited` is present. */
 export interface ObjectAccess extends AsyncDisposable {
   readonly blocking?: ObjectCalls;
   readonly awaited?: ObjectCalls;
-  /** Makes blocking calls as one transaction, which is faster. */
+  /** Runs the blocking calls of `body` as one transaction, which is faster than separate calls. */
   readonly transact?: (body: () => void) => void;
 }
 
-/** What other stores have. Each gives a promise, or has taken effect when it returns. */
+/** The operations of a peer store. Each either returns a promise or has taken effect when it returns. */
 export interface KeyedCalls {
-  /** Undefined, or a promise of it, if there is none. */
+  /** Returns undefined, or a promise of undefined, if the key does not exist. */
   get(key: number): unknown;
   put(key: number, value: number): unknown;
   remove(key: number): unknown;
-  /** Adds one, whatever other threads do at the same time. */
+  /** Increments the value atomically. */
   addOne(key: number): unknown;
-  /** Adds the value behind the last one; the first one has the key 0. */
+  /** Appends the value under the next key, starting at key 0. */
   push?(value: number): unknown;
-  /** Removes the first one that was pushed, and gives it; undefined if there is none. */
+  /** Removes and returns the oldest pushed value, or returns undefined if there is none. */
   shift?(): unknown;
-  /** The next entries from that key on, in the order of their keys. */
+  /** Returns the next RANGE entries from `key` on, in key order. */
   range?(key: number): unknown;
   acquire?(): unknown;
   release?(): unknown;
@@ -97,7 +97,7 @@ export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
   }
 }
 
-/** Every second write to a set is a deletion. */
+/** Returns true if a write to a set adds its key. Every second write deletes its key instead. */
 export function isAdding(number: number): boolean {
   return number % 2 === 0;
 }

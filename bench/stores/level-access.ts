@@ -1,4 +1,4 @@
-/** LevelDB: files that the threads of one process share. What is written in one turn is one batch. */
+/** The adapter for LevelDB, whose files all threads share. The writes of one microtask run form one batch. */
 
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
 import { onceATurn } from './once-a-turn.ts';
@@ -16,10 +16,10 @@ type Operation =
   | { readonly type: 'put'; readonly key: string; readonly value: string }
   | { readonly type: 'del'; readonly key: string };
 
-/** What is used of the database. */
+/** The part of classic-level's database that the benchmarks use. */
 interface Database {
   open(): Promise<void>;
-  /** The newest state; blocks, which takes less than a promise. */
+  /** Reads the latest state. It blocks, which is faster than the async variant. */
   getSync(key: string): string | undefined;
   batch(operations: readonly Operation[], options: { sync: boolean }): Promise<void>;
   close(): Promise<void>;
@@ -31,7 +31,7 @@ interface Package {
 
 export async function openLevelAccess(place: LevelPlace, kind: ObjectKind): Promise<ObjectAccess> {
   const { ClassicLevel } = loadPeer(LEVEL) as Package;
-  // Without it, the first thread would be the only one.
+  // Without `multithreading`, only the first thread could open the database.
   const database = new ClassicLevel(place.path, { multithreading: true });
   await database.open();
   return {

@@ -1,10 +1,10 @@
-/** Where files are never written to a disk, if the machine has such a place. */
+/** Finds a folder on a memory file system. Falls back to the temporary folder if the machine has none. */
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
 const MEMORY_FOLDER = '/dev/shm';
 
-/** An environment variable: the folder to use instead, which the process that sets it removes. */
+/** The environment variable that overrides the folder. The process that sets it must remove that folder. */
 export const MEMORY_FOLDER_VARIABLE = 'TANGOLOG_MEMORY_FOLDER';
 
 export function memoryFolder(): string {

@@ -1,4 +1,4 @@
-/** For calls that cost as much for one as for many: all calls in the same turn share one. */
+/** Coalesces calls: all callers before the next microtask share one invocation of `call`. */
 export function onceATurn<T>(call: () => Promise<T>): () => Promise<T> {
   let next: Promise<T> | undefined;
   const begin = (): Promise<T> => {

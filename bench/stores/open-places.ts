@@ -1,4 +1,4 @@
-/** The places of the object: what must be installed for a store, and what is started for it. */
+/** Checks that a store is installed, and starts the log, server or folder that its clients connect to. */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -17,9 +17,9 @@ import { findZooKeeper, ZooKeeperServer } from './zookeeper-server.ts';
 export type Store = ObjectPlace['store'];
 
 export interface Places extends AsyncDisposable {
-  /** For one more client. */
+  /** Returns the connection details for one more client. */
   next(): ObjectPlace;
-  /** Of tangolog's log on the disk, since it was opened. */
+  /** Returns what tangolog has written to disk since the log was opened. */
   written?(): { readonly bytes: number; readonly syncs: number };
 }
 
@@ -28,21 +28,21 @@ const PACKAGES: Partial<Record<Store, string>> = {
   sqlite: 'better-sqlite3',
   level: LEVEL,
 };
-/** Changes that the copy of a client of Redis may be behind: a second and more of them. */
+/** How many changes a Redis client's copy may lag behind. This is more than a second of writes. */
 const CHANGES_BEHIND_MAX = 2 ** 20;
 
-/** Each is looked for once: a program is started for it. */
+/** The searches are memoized, because each starts a program. */
 const zooKeeper = once(findZooKeeper);
 const redis = once(findRedis);
 
-/** Throws a UsageError that says how to install it. */
+/** Throws a UsageError with installation instructions if the store is not installed. */
 export function checkInstalled(store: Store): void {
   const name = PACKAGES[store];
   if (name !== undefined && !isPeerInstalled(name)) {
-    throw new UsageError(`${store} is not installed: npm ci --prefix bench/peers installs it`);
+    throw new UsageError(`${store} is not installed: run npm ci --prefix bench/peers`);
   }
   const missing = missingServer(store);
-  if (missing !== undefined) throw new UsageError(`${store} cannot be started, as ${missing}`);
+  if (missing !== undefined) throw new UsageError(`${store} cannot be started: ${missing}`);
 }
 
 function missingServer(store: Store): string | undefined {
@@ -52,11 +52,11 @@ function missingServer(store: Store): string | undefined {
   }
   if (store !== 'zookeeper') return undefined;
   const found = zooKeeper();
-  const how = 'npm ci --prefix bench/peers and bench/peers/zookeeper.sh install it, but for Java';
+  const how = 'install Java, then run npm ci --prefix bench/peers and bench/peers/zookeeper.sh';
   return 'missing' in found ? `${found.missing}: ${how}` : undefined;
 }
 
-/** The point is one that the workload has checked. `options`: of tangolog's log. */
+/** Starts a store for a point that the workload has checked. `options` apply only to tangolog. */
 export async function openPlaces(
   store: Store,
   point: Point,
@@ -110,6 +110,6 @@ function once<T>(look: () => T): () => T {
 }
 
 function present<T extends object>(found: T | { readonly missing: string }): T {
-  if ('missing' in found) throw new Error(`it was looked for: ${found.missing}`);
+  if ('missing' in found) throw new Error(`the store is not installed: ${found.missing}`);
   return found;
 }

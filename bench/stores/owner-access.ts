@@ -1,4 +1,6 @@
-/** What people do without a shared log: one thread has a Map, and the others ask it by postMessage. */
+/**
+ * The usual alternative to a shared log: one thread owns a Map, and other threads access it by postMessage.
+ */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
@@ -6,7 +8,7 @@ import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from '.
 
 export interface OwnerPlace {
   readonly store: 'postMessage';
-  /** To the owner; transferred. */
+  /** The port to the owner thread. It must be transferred. */
   readonly port: MessagePort;
 }
 
@@ -22,7 +24,7 @@ export class MapOwner implements AsyncDisposable {
     this.#worker = new Worker(WORKER, { workerData: kind });
   }
 
-  /** For one more thread. */
+  /** Returns a new port for one more client thread. */
   port(): MessagePort {
     const { port1, port2 } = new MessageChannel();
     this.#worker.postMessage(port1, [port1]);

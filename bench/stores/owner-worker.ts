@@ -1,10 +1,10 @@
-/** The thread that has the Map: answers each question of the others, until it is terminated. */
+/** The thread that owns the Map. Answers the requests of other threads until it is terminated. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import sortedBTree from 'sorted-btree';
 import { type KeyedCalls, type ObjectKind, RANGE } from './keyed-calls.ts';
 import type { Answer, Question } from './owner-access.ts';
 
-/** The package is CommonJS: its default export is a property of Node's. */
+/** The package is CommonJS, so its default export is a property of the imported module object. */
 const BTree = sortedBTree.default;
 
 function callsOf(kind: ObjectKind): Required<KeyedCalls> {
@@ -27,7 +27,7 @@ function callsOf(kind: ObjectKind): Required<KeyedCalls> {
     },
     range: (key) => {
       const found: [number, number][] = [];
-      // Its iterator gives the same array each time.
+      // Copy each entry, because the iterator reuses one array.
       for (const [one, value] of sorted.entries(key)) {
         if (found.push([one, value]) === RANGE) break;
       }
@@ -58,5 +58,5 @@ function run(port: MessagePort, kind: ObjectKind): void {
   });
 }
 
-// Null in the main thread, which has no business here.
+// `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) run(parentPort, workerData as ObjectKind);

@@ -1,4 +1,4 @@
-/** Numbers under numbered keys, in transactions that block: what tangolog and its peers are all asked for. */
+/** A common interface to tangolog, lmdb and SQLite: numeric keys and values, with blocking transactions. */
 import { attach, type Tango } from '../../index.ts';
 import { type FilePlace, openFile } from './file-access.ts';
 import type { TangoPlace } from './tango-access.ts';
@@ -6,15 +6,15 @@ import type { TangoPlace } from './tango-access.ts';
 export interface Pairs extends AsyncDisposable {
   get(key: number): number | undefined;
   set(key: number, value: number): void;
-  /** Returns a promise; undefined: the store only blocks. */
+  /** An async set that returns a promise. Undefined if the store has only blocking calls. */
   readonly setSoon: ((key: number, value: number) => unknown) | undefined;
-  /** Serializable. The body may run again. */
+  /** Runs a serializable transaction. The callback may run more than once. */
   transact(body: () => void): void;
 }
 
 const MAP = 'keys';
 
-/** Opens them for the calling thread. */
+/** Opens the store for the calling thread. */
 export async function openPairs(place: TangoPlace | FilePlace): Promise<Pairs> {
   if (place.store === 'tangolog') return pairsIn(await attach(place.handle, { link: place.link }));
   const { blocking, transact, ...store } = openFile(place);

@@ -1,6 +1,6 @@
 /**
- * The packages that stand beside tangolog. They are no dependency of it: they have a folder of their
- * own, bench/peers, and are measured where they were installed there.
+ * Loads the packages of the stores that tangolog is compared with. They are not dependencies of tangolog,
+ * and are measured only if they have been installed in bench/peers.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 const PACKAGE = join('bench', 'peers', 'package.json');
 const HERE = fileURLToPath(import.meta.url);
 
-/** The package's module; undefined where it is not installed. Throws if it is and cannot be loaded. */
+/** Returns the package's module, or undefined if it is not installed. Throws if it fails to load. */
 export function loadPeer(name: string): unknown {
   const path = packagePath();
   return path !== undefined && isInstalled(path, name) ? createRequire(path)(name) : undefined;
@@ -21,7 +21,7 @@ export function isPeerInstalled(name: string): boolean {
   return path !== undefined && isInstalled(path, name);
 }
 
-/** bench/peers; undefined where this was installed as a package. */
+/** Returns the path of bench/peers, or undefined if tangolog was installed as a package. */
 export function peersFolder(): string | undefined {
   const path = packagePath();
   return path === undefined ? undefined : dirname(path);
@@ -31,7 +31,7 @@ function isInstalled(path: string, name: string): boolean {
   return existsSync(join(dirname(path), 'node_modules', name, 'package.json'));
 }
 
-/** In the closest folder above that has it: the compiled file is one folder further down. */
+/** Searches the ancestor folders, because the compiled file is one level deeper than its source. */
 function packagePath(): string | undefined {
   for (let folder = dirname(HERE); ; folder = dirname(folder)) {
     const path = join(folder, PACKAGE);

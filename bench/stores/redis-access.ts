@@ -1,8 +1,8 @@
 /**
- * Redis as a shared log: a stream has the changes, and every client follows it with a copy of its own.
+ * Uses Redis as a shared log. A stream holds the changes, and every client maintains its own copy from it.
  *
- *   write   adds a change to the stream
- *   read    asks for the end of the stream, waits until the copy is there, and looks into the copy
+ *   write   appends a change to the stream
+ *   read    fetches the end of the stream, waits until the copy has reached it, and reads the copy
  */
 
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
@@ -12,9 +12,9 @@ import { REDIS_CLIENT } from './redis-server.ts';
 
 export interface RedisPlace {
   readonly store: 'redis';
-  /** The path of the server's. */
+  /** The path of the server's Unix socket. */
   readonly socket: string;
-  /** That the stream keeps at least: a copy that is further behind is lost. */
+  /** The minimum number of changes that the stream retains. A copy that lags further behind fails. */
   readonly changesKept: number;
 }
 
@@ -23,7 +23,7 @@ interface Entry {
   readonly message: Readonly<Record<string, string>>;
 }
 
-/** What is used of the client. */
+/** The part of the Redis client that the benchmarks use. */
 interface Client {
   connect(): Promise<unknown>;
   xAdd(stream: string, id: string, message: Entry['message'], options: object): Promise<string>;
@@ -33,7 +33,7 @@ interface Client {
   ): Promise<readonly { readonly messages: readonly Entry[] }[] | null>;
   xRevRange(stream: string, end: string, start: string, options: object): Promise<readonly Entry[]>;
   close(): Promise<void>;
-  /** Whatever waits for an answer is rejected. */
+  /** Closes the connection and rejects all pending commands. */
   destroy(): void;
 }
 
@@ -42,15 +42,15 @@ interface Package {
 }
 
 const STREAM = 'changes';
-/** Its entries are 0-1, 0-2, and so on: their positions. */
+/** Makes Redis number the entries 0-1, 0-2 and so on. These numbers serve as positions. */
 const NEXT_ID = '0-*';
 const READ_AT_ONCE = 1000;
-/** Changes of a key, beside a new value in digits. */
+/** Special changes. Any other change is the key's new value in decimal. */
 const REMOVE = '-';
 const ADD_ONE = '+';
 
 export async function openRedisAccess(place: RedisPlace, kind: ObjectKind): Promise<ObjectAccess> {
-  // A connection that waits for the next change is of no use for anything else.
+  // Use two connections, because a connection that blocks on the next change cannot send other commands.
   const [asking, following] = [connectionTo(place.socket), connectionTo(place.socket)];
   await Promise.all([asking.connect(), following.connect()]);
   const copy = new Copy();
@@ -68,7 +68,7 @@ export async function openRedisAccess(place: RedisPlace, kind: ObjectKind): Prom
   };
 }
 
-/** A server that is gone is an error: it does not come back. */
+/** Creates a client that does not reconnect, because a benchmark's server is never restarted. */
 function connectionTo(path: string): Client {
   const { createClient } = loadPeer(REDIS_CLIENT) as Package;
   const commandOptions = { timeout: undefined };
@@ -96,11 +96,11 @@ function callsOf(client: Client, copy: Copy, changesKept: number): KeyedCalls {
   };
 }
 
-/** What the changes up to a position make, in the memory of a client. */
+/** A client's in-memory state: the result of all changes up to a position. */
 class Copy {
   readonly pairs = new Map<number, number>();
   #position = 0;
-  /** The lowest position first: each was the end of the stream when it was asked for. */
+  /** The waiting reads in ascending order. Each waits for the end of the stream at the time of its call. */
   #waiting: { readonly position: number; readonly resolve: () => void }[] = [];
 
   async reaches(position: number): Promise<void> {
@@ -108,7 +108,7 @@ class Copy {
     await new Promise<void>((resolve) => this.#waiting.push({ position, resolve }));
   }
 
-  /** Rejects once the connection is closed. */
+  /** Applies changes as they arrive. Rejects when the connection is closed. */
   async follow(client: Client): Promise<never> {
     for (;;) {
       const from = { key: STREAM, id: `0-${this.#position}` };
@@ -123,7 +123,7 @@ class Copy {
   #apply(entry: Entry): void {
     const position = positionOf(entry);
     if (position !== this.#position + 1) {
-      throw new Error(`the stream has lost changes that a client had not read: ${entry.id}`);
+      throw new Error(`the stream dropped changes that a client had not read: id=${entry.id}`);
     }
     this.#position = position;
     for (const [name, change] of Object.entries(entry.message)) {

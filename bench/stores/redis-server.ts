@@ -1,6 +1,6 @@
 /**
- * A Redis server of its own for a trial: it listens on a socket in a temporary folder, and has no port. Its
- * program is the one that TANGOLOG_REDIS names, or redis-server on the PATH.
+ * Starts a private Redis server for a trial. It listens on a Unix socket in a temporary folder and opens no
+ * port. The program is TANGOLOG_REDIS, or redis-server on the PATH.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
@@ -12,11 +12,11 @@ import { isPeerInstalled } from './peer-packages.ts';
 
 export const REDIS_CLIENT = 'redis';
 
-/** The first one that numbers the entries of a stream without a gap. */
+/** The first Redis version that can number stream entries without gaps. */
 const VERSION_MIN = 7;
 const ANSWER_MS_MAX = 10_000;
 
-/** The program; half a sentence says what is missing, and how to get it. */
+/** Returns the server program, or a clause that says what is missing and how to install it. */
 export function findRedis(
   clients: readonly string[] = [REDIS_CLIENT],
 ): { readonly program: string } | { readonly missing: string } {
@@ -25,19 +25,21 @@ export function findRedis(
   const options = { encoding: 'utf8', timeout: ANSWER_MS_MAX } as const;
   const version = /\bv=(\d+)/.exec(spawnSync(program, ['--version'], options).stdout ?? '')?.[1];
   if (version === undefined) {
-    if (named !== undefined) return { missing: `TANGOLOG_REDIS=${named} is no redis-server` };
-    const how = 'apt-get install redis-server installs one, and TANGOLOG_REDIS names one elsewhere';
+    if (named !== undefined) return { missing: `TANGOLOG_REDIS=${named} is not a redis-server` };
+    const how = 'run apt-get install redis-server, or set TANGOLOG_REDIS';
     return { missing: `there is no redis-server on the PATH: ${how}` };
   }
   if (Number(version) < VERSION_MIN) {
-    return { missing: `${program} has version ${version}: it must be ${VERSION_MIN} at least` };
+    return {
+      missing: `${program} has version ${version}, but ${VERSION_MIN} or later is required`,
+    };
   }
   if (clients.every(isPeerInstalled)) return { program };
-  return { missing: 'its client is not installed: npm ci --prefix bench/peers installs it' };
+  return { missing: 'its client is not installed: run npm ci --prefix bench/peers' };
 }
 
 export class RedisServer implements AsyncDisposable {
-  /** The path of its socket. */
+  /** The path of the server's Unix socket. */
   readonly socket: string;
   readonly #server: KeptServer;
 
@@ -46,7 +48,7 @@ export class RedisServer implements AsyncDisposable {
     this.#server = server;
   }
 
-  /** Resolves once it serves clients. */
+  /** Resolves when the server is ready. */
   static async start(program: string, isOnDisk: boolean): Promise<RedisServer> {
     const folder = mkdtempSync(join(isOnDisk ? tmpdir() : memoryFolder(), 'tangolog-redis-'));
     const path = join(folder, 'socket');

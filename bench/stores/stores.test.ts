@@ -1,4 +1,6 @@
-/** What the workload asks of every store: otherwise their figures would not be of the same thing. */
+/**
+ * Checks that every store behaves as the workload expects. Otherwise their results would not be comparable.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
@@ -25,7 +27,7 @@ for (const store of someOf(STORES, 2)) {
     continue;
   }
 
-  stores(`${store}: every client reads what any of them has written`, async () => {
+  stores(`${store}: every client reads the writes of all clients`, async () => {
     await withTwo(store, 'map', async (one, other) => {
       for (let number = 0; number < WRITES; number++) {
         const [writer, reader] = number % 2 === 0 ? [one, other] : [other, one];
@@ -46,11 +48,11 @@ for (const store of someOf(STORES, 2)) {
     });
   });
 
-  // Others say that they have none, or write to no disk.
+  // Some stores reject certain object kinds or the disk.
   const canDo = (knobs: object): boolean => whyRefused(objects, { store, ...knobs }) === undefined;
 
   if (canDo({ object: 'counter' })) {
-    stores(`${store}: a counter loses nothing of what is added at once`, async () => {
+    stores(`${store}: a counter loses no concurrent increments`, async () => {
       await withTwo(store, 'counter', async (one, other) => {
         for (let made = 0; made < WRITES; made += 2 * AT_ONCE) {
           const calls = Array.from({ length: AT_ONCE }, () => [one.write(0, 0), other.write(0, 0)]);
@@ -62,34 +64,31 @@ for (const store of someOf(STORES, 2)) {
   }
 
   if (canDo({ object: 'queue' })) {
-    stores(
-      `${store}: a list, a queue and a sorted map have what was written, in order`,
-      async () => {
-        await withTwo(store, 'list', async (one, other) => {
-          for (const number of [5, 6, 7]) await one.write(0, number);
-          assert.equal([await other.read(0), await other.read(2)], [5, 7]);
-        });
-        await withTwo(store, 'queue', async (one, other) => {
-          for (const number of [5, 6]) await one.write(0, number);
-          assert.equal(
-            [await other.read(0), await one.read(0), await other.read(0)],
-            [5, 6, undefined],
-          );
-        });
-        await withTwo(store, 'sorted-map', async (one, other) => {
-          for (const key of [3, 1, 2]) await one.write(key, key);
-          const found = (await other.read(2)) as object[];
-          assert.equal(
-            found.map((entry) => Object.values(entry)[0]),
-            [2, 3],
-          );
-        });
-      },
-    );
+    stores(`${store}: a list, a queue and a sorted map preserve their order`, async () => {
+      await withTwo(store, 'list', async (one, other) => {
+        for (const number of [5, 6, 7]) await one.write(0, number);
+        assert.equal([await other.read(0), await other.read(2)], [5, 7]);
+      });
+      await withTwo(store, 'queue', async (one, other) => {
+        for (const number of [5, 6]) await one.write(0, number);
+        assert.equal(
+          [await other.read(0), await one.read(0), await other.read(0)],
+          [5, 6, undefined],
+        );
+      });
+      await withTwo(store, 'sorted-map', async (one, other) => {
+        for (const key of [3, 1, 2]) await one.write(key, key);
+        const found = (await other.read(2)) as object[];
+        assert.equal(
+          found.map((entry) => Object.values(entry)[0]),
+          [2, 3],
+        );
+      });
+    });
   }
 
   if (canDo({ object: 'lock' })) {
-    stores(`${store}: two clients take a lock in turn`, async () => {
+    stores(`${store}: two clients can both acquire a lock`, async () => {
       await withTwo(store, 'lock', async (one, other) => {
         const calls = Array.from({ length: AT_ONCE }, () => [one.write(0, 0), other.write(0, 0)]);
         await Promise.all(calls.flat());
@@ -98,18 +97,15 @@ for (const store of someOf(STORES, 2)) {
   }
 
   if (canDo({ durability: 'disk' })) {
-    inLongRun(stores)(
-      `${store}: is measured in threads, with every write on the disk`,
-      async () => {
-        const knobs = { store, durability: 'disk', clients: 2, keys: WRITES };
-        const { notes } = await runTiny(objects, knobs);
-        assert.match(notes[1], /on the disk before an operation ends/);
-      },
-    );
+    inLongRun(stores)(`${store}: runs in threads with durable writes`, async () => {
+      const knobs = { store, durability: 'disk', clients: 2, keys: WRITES };
+      const { notes } = await runTiny(objects, knobs);
+      assert.match(notes[1], /durable before an operation completes/);
+    });
   }
 }
 
-/** Two clients of one object. */
+/** Runs `use` with two clients of the same object. */
 async function withTwo(store: Store, object: ObjectKind, use: Use): Promise<void> {
   const tried = async (): Promise<void> => {
     await using places = await openPlaces(store, pointOf(objects, { store, object, keys: WRITES }));

@@ -1,4 +1,4 @@
-/** The objects of tangolog. */
+/** The adapter for tangolog's objects. */
 import { attach, type Tango, type TangoHandle, type TangoLock } from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import {
@@ -25,7 +25,7 @@ export async function openTangoAccess(place: TangoPlace, kind: ObjectKind): Prom
 type Forms = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;
 type Write = ObjectCalls['write'];
 
-/** Most reads look into the memory of the thread, in either form. */
+/** Builds both call styles with the same `read`, because most reads only access the thread's memory. */
 function formsOf(read: ObjectCalls['read'], block: Write, wait: Write): Forms {
   return { blocking: { read, write: block }, awaited: { read, write: wait } };
 }
@@ -76,7 +76,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
     }
     case 'queue': {
       const queue = await tango.queue<number>(NAME);
-      // A look first: taking appends an entry, also where there is nothing.
+      // Peek first, because a shift appends an entry even if the queue is empty.
       const isEmpty = () => queue.peek() === undefined;
       return {
         blocking: {
@@ -98,7 +98,7 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<Forms> {
   }
 }
 
-/** Acquires and releases it. Another thread may have it. */
+/** Acquires and releases the lock, spinning while another thread holds it. */
 function blockForLock(lock: TangoLock): void {
   let hold = lock.tryAcquireSync();
   while (hold === undefined) hold = lock.tryAcquireSync();

@@ -1,14 +1,20 @@
-/** ZooKeeper: a session of each thread, and a node for each key, with its value in digits. */
+/** The adapter for ZooKeeper. Each thread has a session, and each key is a node with its value in decimal. */
 import { type KeyedCalls, type ObjectAccess, type ObjectKind, objectOf } from './keyed-calls.ts';
-import { ANY_VERSION, connectZooKeeper, disconnectZooKeeper, request, type ZooKeeperClient } from './zookeeper-client.ts';
+import {
+  ANY_VERSION,
+  connectZooKeeper,
+  disconnectZooKeeper,
+  request,
+  type ZooKeeperClient,
+} from './zookeeper-client.ts';
 
 export interface ZooKeeperPlace {
   readonly store: 'zookeeper';
-  /** Of 127.0.0.1. */
+  /** The server's port on 127.0.0.1. */
   readonly serverPort: number;
 }
 
-/** Codes of its errors. */
+/** ZooKeeper's error codes. */
 const NO_NODE = -101;
 const BAD_VERSION = -103;
 const NODE_EXISTS = -110;
@@ -62,4 +68,3 @@ function pathOf(key: number): string {
 function numberIn(found: { readonly result: Buffer } | undefined): number | undefined {
   return found === undefined ? undefined : Number(found.result);
 }
-

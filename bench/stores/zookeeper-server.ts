@@ -1,21 +1,20 @@
 /**
- * A ZooKeeper server of its own for an experiment: alone, in a temporary folder in memory, without
- * syncing. Its jars are looked for in the folder that TANGOLOG_ZOOKEEPER names, in
- * bench/peers/zookeeper (where bench/peers/zookeeper.sh puts them), and where Debian's
- * libzookeeper-java does: /usr/share/java.
+ * Starts a private, standalone ZooKeeper server that stores its data in memory and never syncs. Its jars
+ * are in the folder TANGOLOG_ZOOKEEPER or, by default, in bench/peers/zookeeper (written by
+ * bench/peers/zookeeper.sh) or /usr/share/java (Debian's libzookeeper-java).
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 import { KeptServer } from './kept-server.ts';
 import { memoryFolder } from './memory-folder.ts';
 import { isPeerInstalled, peersFolder } from './peer-packages.ts';
+import { ZOOKEEPER_CLIENT } from './zookeeper-client.ts';
 
 const JAR = 'zookeeper.jar';
-/** What the server needs, and a logger that is silent. */
+/** The server's dependencies, and a logger that discards all output. */
 const JARS = [
   JAR,
   'zookeeper-jute.jar',
@@ -38,7 +37,7 @@ const MAIN = 'org.apache.zookeeper.server.ZooKeeperServerMain';
 const HEAP = '-Xmx1g';
 const ADDRESS = '127.0.0.1';
 
-/** The folder of its jars; a sentence says why there is none. */
+/** Returns the folder with the jars, or a clause that says what is missing. */
 export function findZooKeeper(): { readonly jars: string } | { readonly missing: string } {
   const named = process.env.TANGOLOG_ZOOKEEPER;
   const peers = peersFolder();
@@ -46,7 +45,7 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
   const places = named === undefined ? usual : [named];
   const jars = places.find((folder) => existsSync(join(folder, JAR)));
   if (jars === undefined) return { missing: `there is no ${JAR} in ${places.join(' or ')}` };
-  if (spawnSync('java', ['-version']).status !== 0) return { missing: 'there is no java' };
+  if (spawnSync('java', ['-version']).status !== 0) return { missing: 'java is not installed' };
   if (isPeerInstalled(ZOOKEEPER_CLIENT)) return { jars };
   return { missing: `${ZOOKEEPER_CLIENT} is not installed` };
 }
@@ -60,7 +59,7 @@ export class ZooKeeperServer implements AsyncDisposable {
     this.#server = server;
   }
 
-  /** Resolves once it serves clients. */
+  /** Resolves when the server is ready. */
   static async start(jars: string): Promise<ZooKeeperServer> {
     const port = await freePort();
     const folder = mkdtempSync(join(memoryFolder(), 'tangolog-zookeeper-'));
@@ -84,7 +83,7 @@ export class ZooKeeperServer implements AsyncDisposable {
   }
 }
 
-/** What is fastest: nothing is synced, nothing is served beside the clients. */
+/** Returns the fastest configuration: no syncing and no admin server. */
 function settingsOf(folder: string, port: number): string {
   return [
     `dataDir=${join(folder, 'data')}`,

@@ -1,11 +1,11 @@
-/** What is known of a run before anything is measured: the machine, the versions, and the plan. */
+/** Creates the record of a run before anything is measured: the machine, the versions and the plan. */
 import { createRequire } from 'node:module';
 import { readMachine } from '../../cli/text/machine.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
 import { measureCoreToCore } from './core-to-core.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from './run-file.ts';
 
-/** `trials` is filled as they end. */
+/** A run whose `trials` are appended as they finish. */
 export type GrowingRun = RunFile & { readonly trials: RunTrial[] };
 
 export type RunPlan = Pick<
@@ -13,7 +13,7 @@ export type RunPlan = Pick<
   'command' | 'paper' | 'seconds' | 'repeats' | 'rate' | 'points'
 >;
 
-/** `measureWord` resolves to `coreToCoreNs`. */
+/** @param measureWord Measures the core-to-core latency in nanoseconds. */
 export async function beginRun(
   { command, paper, seconds, repeats, rate, points }: RunPlan,
   measureWord: () => Promise<number> = measureCoreToCore,

@@ -1,6 +1,6 @@
 /**
- * How long a word takes from one core to another: what every figure of threads that share memory rests on,
- * and what differs most between machines.
+ * Measures the core-to-core latency: the time for a write to shared memory to reach another core. All
+ * multi-threaded results depend on it, and it differs more between machines than anything else.
  *
  *   main thread ── word ──▶ worker        half of a round trip
  *               ◀── word ──
@@ -13,25 +13,27 @@ import { spreadOf } from '../harness/measure.ts';
 
 const WORKER = new URL(`./core-to-core-worker${extname(import.meta.url)}`, import.meta.url);
 
-/** Whose turn it is. */
+/** The thread that holds the baton. */
 export const Turn = { ASKER: 0, ECHO: 1 } as const;
 
-/** In which each thread had a core. */
+/** The number of rounds needed in which both threads had their own core. */
 const ROUNDS = 5;
-/** Where the other thread got no core, a new one may get it: two that spin are not moved apart. */
+/**
+ * Rounds are short, because two spinning threads on one core stay there, but a new worker may get its own.
+ */
 const ROUND_MS_MAX = 100;
 const BUSY_MS_MAX = 5000;
-/** Short ones, so that most of them pass undisturbed on a busy machine. */
+/** Many short samples, so that most are undisturbed even on a busy machine. */
 const SAMPLES = 4000;
 const ROUND_TRIPS = 10;
-/** Longer than any way between cores: one thread had to wait until the other one left its core. */
+/** A sample above this limit means that both threads shared a core. */
 const SHARED_CORE_NS = 10_000;
 const SPINS_PER_LOOK = 100_000;
 const ANSWER_MS_MAX = 10_000;
 
 /**
- * Nanoseconds, the lowest of several rounds: others can only make it longer. Blocks the thread for some
- * tenths of a second, longer on a busy machine.
+ * Resolves to the latency in nanoseconds. Uses the lowest of several rounds, because other load can only
+ * increase it. Blocks the thread for a few tenths of a second, or longer on a busy machine.
  */
 export async function measureCoreToCore(): Promise<number> {
   const latestMs = performance.now() + BUSY_MS_MAX;
@@ -43,7 +45,7 @@ export async function measureCoreToCore(): Promise<number> {
   return Math.min(...rounds);
 }
 
-/** The median of the samples in which each thread had a core. */
+/** Resolves to the median of the samples in which both threads had their own core. */
 async function measureRound(): Promise<number> {
   const words = new Int32Array(new SharedArrayBuffer(BATON_BYTES));
   const worker = new Worker(WORKER, { workerData: words });
@@ -64,7 +66,7 @@ async function measureRound(): Promise<number> {
   }
 }
 
-/** False: it was measured on so busy a machine that both threads had one core all the time. */
+/** Returns false if the value is so high that both threads must have shared one core. */
 export function isCoreToCore(ns: number): boolean {
   return ns < SHARED_CORE_NS;
 }
@@ -78,14 +80,14 @@ function measureSample(baton: Baton): number {
   return ((performance.now() - startMs) * 1e6) / ROUND_TRIPS / 2;
 }
 
-/** Blocks, spinning; throws if the other thread has died. */
+/** Spins until the baton returns. Throws if the other thread has died. */
 function awaitTurn(baton: Baton): void {
   let latestMs = 0;
   for (;;) {
     for (let spin = 0; spin < SPINS_PER_LOOK; spin++) if (baton.isTurnOf(Turn.ASKER)) return;
     latestMs ||= performance.now() + ANSWER_MS_MAX;
     if (performance.now() > latestMs) {
-      throw new Error(`the other thread was expected to answer within ${ANSWER_MS_MAX} ms`);
+      throw new Error(`the other thread did not respond within ${ANSWER_MS_MAX} ms`);
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The knobs of a workload as options of the command line. Each takes a list, and every value is checked
- * before anything runs:
+ * Turns the knobs of a workload into command-line options. Each option accepts a list, and every value is
+ * validated before anything runs:
  *
  *   --clients 1,2,4   --entry-bytes 64,4KiB   --link direct,mailbox
  */
@@ -17,7 +17,7 @@ import {
 import type { KnobDefinition } from '../workloads/workloads.ts';
 import type { KnobValue } from './trial.ts';
 
-/** By the name of the knob: each value once, in the order given. */
+/** The distinct values of each knob in the order given, by knob name. */
 export type KnobLists = Readonly<Record<string, readonly KnobValue[]>>;
 
 export function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
@@ -28,15 +28,13 @@ export function addKnobs(command: Command, knobs: readonly KnobDefinition[]): vo
   }
 }
 
-/** Throws UsageError, which says what is allowed. */
+/** Parses a list of values. Throws a UsageError that states the allowed values. */
 export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValue[] {
   const flag = flagOf(knob.name);
   const parse = parserOf(knob, flag);
   const values = text.split(',').map((part) => {
     if (part.trim() === '') {
-      throw new UsageError(
-        `${flag} must be a value, or several with commas in between: ${flag}=${text}`,
-      );
+      throw new UsageError(`${flag} must be a value or a comma-separated list: ${flag}=${text}`);
     }
     return parse(part.trim());
   });

@@ -1,11 +1,11 @@
-/** Loads the workloads only where one is needed: they bring all that they measure. */
+/** Loads the workloads lazily, because they import everything that they measure. */
 import type { Workload } from '../workloads/workloads.ts';
 
 interface WorkloadModule {
   readonly workloads: readonly Workload[];
 }
 
-/** Of the module at that URL; undefined: the usual ones. */
+/** Loads the workloads of the module at `url`, or the built-in workloads if `url` is undefined. */
 export async function loadWorkloads(url?: string): Promise<readonly Workload[]> {
   const usual = (): Promise<WorkloadModule> => import('../workloads/workloads.ts');
   const { workloads } = url === undefined ? await usual() : ((await import(url)) as WorkloadModule);

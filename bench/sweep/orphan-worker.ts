@@ -1,6 +1,6 @@
 /**
- * Ends the process of a trial when the one that started it is gone, whatever the other threads do, and with
- * it all that it has started.
+ * A watchdog thread in a trial's process. If the parent process exits, it kills the trial and all its child
+ * processes, even while the other threads are blocked.
  */
 import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -8,21 +8,21 @@ import { parentPort, workerData } from 'node:worker_threads';
 const LOOK_MS = 250;
 
 export interface Guarded {
-  /** Id of the process that must be there. */
+  /** The process id of the parent. */
   readonly parent: number;
   readonly folders: readonly string[];
 }
 
-// Null in the main thread, which has no business here.
+// `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) {
   const { parent, folders } = workerData as Guarded;
   setInterval(() => {
-    // An orphan gets another parent.
+    // An orphaned process is reparented, so its ppid changes.
     if (process.ppid === parent) return;
     try {
       for (const folder of folders) rmSync(folder, { recursive: true, force: true });
     } finally {
-      // A trial leads a process group.
+      // The trial is the leader of its process group.
       process.kill(-process.pid, 'SIGKILL');
     }
   }, LOOK_MS);

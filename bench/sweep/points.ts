@@ -1,24 +1,26 @@
-/** The points of a sweep: every combination of the knobs' values that can exist. */
+/** Builds the points of a sweep: every valid combination of the knob values. */
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { Workload } from '../workloads/workloads.ts';
 import type { KnobLists } from './knob-options.ts';
 import type { Point } from './trial.ts';
 
-/** Half a day of trials of a second, repeated five times. */
+/** This many points take half a day with five trials of one second each. */
 export const POINTS_MAX = 10_000;
 
 export interface Combinations {
-  /** At least one. The last knob changes first. */
+  /** Never empty. The last knob varies fastest. */
   readonly points: readonly Point[];
-  /** Why some were left out, a sentence for each reason. */
+  /** The reasons why combinations were omitted, one sentence per reason. */
   readonly leftOut: readonly string[];
 }
 
-/** Throws UsageError if there are too many, or none that can exist. */
+/** Throws a UsageError if there are too many combinations or no valid one. */
 export function combineKnobs(workload: Workload, lists: KnobLists): Combinations {
   const count = Object.values(lists).reduce((product, { length }) => product * length, 1);
   if (count > POINTS_MAX) {
-    throw new UsageError(`a sweep has at most ${POINTS_MAX} points: these lists make ${count}`);
+    throw new UsageError(
+      `a sweep has at most ${POINTS_MAX} points, but these lists yield ${count}`,
+    );
   }
   let all: Point['knobs'][] = [{}];
   for (const [name, values] of Object.entries(lists)) {
@@ -40,13 +42,13 @@ export function combineKnobs(workload: Workload, lists: KnobLists): Combinations
   return { points, leftOut: [...leftOut] };
 }
 
-/** The knobs that tell the points from each other, in their order. */
+/** Returns the names of the knobs that differ between the points, in their order. */
 export function varyingKnobs(points: readonly Point[]): string[] {
   const names = new Set(points.flatMap(({ knobs }) => Object.keys(knobs)));
   return [...names].filter((name) => new Set(points.map(({ knobs }) => knobs[name])).size > 1);
 }
 
-/** `clients=1 window=16`: what tells this point from the others of its sweep. */
+/** Returns a label that distinguishes a point within its sweep, such as `clients=1 window=16`. */
 export function labelOf({ workload, knobs }: Point, varying: readonly string[]): string {
   const named = varying.filter((name) => name in knobs).map((name) => `${name}=${knobs[name]}`);
   return named.length === 0 ? workload : named.join(' ');

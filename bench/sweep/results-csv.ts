@@ -1,13 +1,13 @@
 /**
- * Results as tables for other programs, by RFC 4180: a row a trial, a column a knob or a figure. The name of
- * a figure ends with its unit, and the flag --entry-bytes is the column entry_bytes.
+ * Formats results as RFC 4180 CSV, with one row per trial and one column per knob or metric. A metric's
+ * name ends with its unit. Knob names are in snake case, so --entry-bytes becomes entry_bytes.
  */
 import type { RunFile, RunTrial } from './run-file.ts';
 import type { Point } from './trial.ts';
 
 type Cell = string | number | undefined;
 
-/** A trial that failed has no figures. */
+/** The metric cells of a failed trial are empty. */
 export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
   const knobs = namesOf(points.map((point) => point.knobs));
   const figures = namesOf(trials.map((trial) => trial.figures));
@@ -24,7 +24,7 @@ export function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'
   ]);
 }
 
-/** Undefined if no trial has a timeline. */
+/** Returns undefined if no trial has a timeline. */
 export function timelineCsv(trials: readonly RunTrial[]): string | undefined {
   const rows = trials.flatMap(({ point, repeat, timeline = [] }) =>
     timeline.map(({ ms, operations, event }) => [point, repeat, ms, operations, event]),
@@ -33,7 +33,9 @@ export function timelineCsv(trials: readonly RunTrial[]): string | undefined {
   return csv([['point', 'repeat', 'end_ms', 'operations', 'event'], ...rows]);
 }
 
-/** All names in one order: one that only later records have stands behind its neighbour there. */
+/**
+ * Merges the keys of all records into one order. A new key is inserted after its predecessor in its record.
+ */
 export function namesOf(records: readonly object[]): string[] {
   const names: string[] = [];
   for (const record of records) {
@@ -55,7 +57,7 @@ function knobCells({ workload, knobs }: Point, names: readonly string[]): Cell[]
   return [workload, ...names.map((name) => knobs[name])];
 }
 
-/** Numbers that are none, and what is missing, are empty. */
+/** Formats rows as CSV. Missing values and non-finite numbers become empty cells. */
 export function csv(rows: readonly (readonly Cell[])[]): string {
   return rows.map((row) => `${row.map(cellText).join(',')}\r\n`).join('');
 }

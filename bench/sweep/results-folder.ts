@@ -1,13 +1,13 @@
 /**
- * The folder of a sweep. It is written trial by trial, each file whole at any moment:
+ * The output folder of a sweep. It is updated after each trial, and its files are replaced atomically:
  *
- *   results.csv      a row a trial
- *   run.json         everything but the histograms (RunFile)
- *   timeline.csv     if something was killed
+ *   results.csv      one row per trial
+ *   run.json         everything except the histograms (RunFile)
+ *   timeline.csv     only if threads were killed
  *   histograms/      <point>-<repeat>-<name>.hgrm, percentiles in microseconds
- *   report.html      at the end
+ *   report.html      written at the end
  *
- * Experiments of the papers add model.csv, constants.txt and experiments.json.
+ * The papers' experiments add model.csv, constants.txt and experiments.json.
  */
 import { access, constants, mkdir, readdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import type { RunFile } from './run-file.ts';
 import type { PlannedTrial } from './trial-order.ts';
 
 const HISTOGRAMS = 'histograms';
-/** As the tools of HdrHistogram write them. */
+/** The resolution that the HdrHistogram tools use. */
 const TICKS_PER_HALF_DISTANCE = 5;
 const NS_PER_US = 1000;
 
@@ -30,7 +30,7 @@ export class ResultsFolder {
     this.path = path;
   }
 
-  /** Makes it. Throws UsageError if it has something in it, or cannot be made. */
+  /** Creates the folder. Throws a UsageError if it is not empty or cannot be created. */
   static async create(path: string): Promise<ResultsFolder> {
     let isEmpty: boolean;
     try {
@@ -38,13 +38,13 @@ export class ResultsFolder {
       await access(path, constants.W_OK);
       isEmpty = (await readdir(path)).length === 0;
     } catch (error) {
-      throw new UsageError(`--out must be a folder to write to: ${(error as Error).message}`);
+      throw new UsageError(`--out must be a folder that is writable: ${(error as Error).message}`);
     }
     if (!isEmpty) throw new UsageError(`--out must be a new or an empty folder: --out=${path}`);
     return new ResultsFolder(path);
   }
 
-  /** Keeps the histograms of a trial; resolves to their files by name, relative to the folder. */
+  /** Writes the histograms of a trial. Resolves to their paths relative to the folder, by histogram name. */
   async addHistograms(
     { point, repeat }: PlannedTrial,
     histograms: Readonly<Record<string, string>>,
@@ -59,12 +59,12 @@ export class ResultsFolder {
     return files;
   }
 
-  /** By name, with their texts. */
+  /** Writes files, given as a map from file name to content. */
   async add(files: Readonly<Record<string, string>>): Promise<void> {
     for (const [name, text] of Object.entries(files)) await this.#replace(name, text);
   }
 
-  /** Puts the run as it is now in place of how it was. */
+  /** Rewrites the files that describe the run. */
   async write(run: RunFile): Promise<void> {
     const timeline = timelineCsv(run.trials);
     if (timeline !== undefined) await this.#replace('timeline.csv', timeline);
@@ -72,7 +72,7 @@ export class ResultsFolder {
     await this.#replace('run.json', `${JSON.stringify(run, null, 2)}\n`);
   }
 
-  /** A reader finds the old file or the new one, never a part. */
+  /** Replaces a file atomically, so that a reader never sees a partial file. */
   async #replace(name: string, text: string): Promise<void> {
     const path = join(this.path, name);
     await writeFile(`${path}.new`, text);

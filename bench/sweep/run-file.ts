@@ -1,4 +1,7 @@
-/** `run.json` in the folder of a sweep: all of it but the histograms, which have files of their own. */
+/**
+ * The format of a sweep's `run.json`. It contains everything except the histograms, which have their own
+ * files.
+ */
 import type { Machine } from '../../cli/text/machine.ts';
 import type { Point, TrialResult } from './trial.ts';
 
@@ -6,35 +9,35 @@ export const RUN_FORMAT = 1;
 
 export interface RunFile {
   readonly format: typeof RUN_FORMAT;
-  /** The command line, without the program. */
+  /** The command line, without the program name. */
   readonly command: readonly string[];
   readonly versions: Readonly<Record<string, string>>;
-  /** Of the source, where it is a checkout. */
+  /** The git commit of the source, if the program ran from a checkout. */
   readonly commit?: string;
   readonly machine: Machine;
-  /** Nanoseconds that a word takes from one core to another: machines differ, and one differs by the hour. */
+  /** The core-to-core latency in nanoseconds. It differs between machines, and on one machine over time. */
   readonly coreToCoreNs: number;
-  /** `T5`: an experiment of a paper (bench/papers). */
+  /** The name of a paper's experiment (bench/papers), such as `T5`. */
   readonly paper?: string;
-  /** Of each trial. */
+  /** The duration of each trial. */
   readonly seconds: number;
-  /** Trials of each point. */
+  /** Trials per point. */
   readonly repeats: number;
-  /** See Trial. */
+  /** The target rate. See `Trial.rate`. */
   readonly rate?: number;
   readonly points: readonly Point[];
-  /** In the order in which they ran. Fewer than planned after an interrupt. */
+  /** The trials in the order in which they ran. After an interrupt, there are fewer than planned. */
   readonly trials: readonly RunTrial[];
 }
 
 export interface RunTrial extends Omit<TrialResult, 'histograms'> {
-  /** Index in `points`. */
+  /** An index into `points`. */
   readonly point: number;
   readonly repeat: number;
   /** ISO 8601, UTC. */
   readonly startedAt: string;
-  /** Of the processor time of the machine, from 0 to 1, that others took meanwhile. */
+  /** The fraction of the machine's CPU time, from 0 to 1, that other processes used during the trial. */
   readonly otherLoad: number;
-  /** By the name of the histogram: `latency` is `histograms/3-1-latency.hgrm`. */
+  /** The path of each histogram by its name, such as `histograms/3-1-latency.hgrm` for `latency`. */
   readonly histogramFiles: Readonly<Record<string, string>>;
 }

@@ -1,6 +1,6 @@
 /**
- * Where a trial may leave files, in memory and on a disk: a process that is killed does not clean up, and
- * memory would fill with its stores.
+ * Temporary folders for a trial, one in memory and one on disk. The parent process removes them, because a
+ * killed trial cannot clean up, and its stores would fill the memory.
  */
 import { tmpdir } from 'node:os';
 import { MEMORY_FOLDER_VARIABLE, memoryFolder } from '../stores/memory-folder.ts';
@@ -14,7 +14,9 @@ export class ScratchFolders implements Disposable {
     return [this.#memory.path, this.#disk.path];
   }
 
-  /** For the process of the trial: tmpdir() and memoryFolder() are there. */
+  /**
+   * The environment for the trial's process, in which `tmpdir()` and `memoryFolder()` return these folders.
+   */
   get environment(): NodeJS.ProcessEnv {
     const { path: TMPDIR } = this.#disk;
     return { ...process.env, TMPDIR, [MEMORY_FOLDER_VARIABLE]: this.#memory.path };

@@ -1,4 +1,4 @@
-/** The command line of a sweep: its options, their errors, and which trials it makes of them. */
+/** Tests the command line of a sweep: its options, their errors, and the resulting trials. */
 import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -20,7 +20,7 @@ const place = {
 
 const command = suite('sweep command');
 
-command('takes every value of a list once, sizes with their units', () => {
+command('parses lists, removes duplicates and accepts size units', () => {
   const knobOf = (name: string) => tiny.knobs.find((knob) => knob.name === name) ?? tiny.knobs[0];
   assert.equal(parseKnob(knobOf('units'), '1,4, 2,4'), [1, 4, 2]);
   assert.equal(parseKnob(knobOf('entryBytes'), '64,4KiB,4096'), [64, 4096]);
@@ -31,7 +31,7 @@ command('takes every value of a list once, sizes with their units', () => {
 for (const [args, message] of [
   ['--units 0', '--units must be an integer from 1 to 64: --units=0'],
   ['--units 2,1.5', '--units must be an integer from 1 to 64: --units=1.5'],
-  ['--units 2,', '--units must be a value, or several with commas in between: --units=2,'],
+  ['--units 2,', '--units must be a value or a comma-separated list: --units=2,'],
   [
     '--entry-bytes 64,2MiB',
     '--entry-bytes must be a size from 1 to 1MiB, such as 256MiB: --entry-bytes=2MiB',
@@ -45,7 +45,7 @@ for (const [args, message] of [
   ['--json x', '--json is for experiments: a sweep writes run.json into the folder of --out'],
   ['--out /', '--out must be a new or an empty folder: --out=/'],
 ] as const) {
-  command(`refuses ${args} before anything runs`, async () => {
+  command(`rejects ${args} before anything runs`, async () => {
     const parts = ['tiny', ...args.split(' ')];
     const bench = await sweepCommand(parts, () => {}, place);
     try {
@@ -67,18 +67,18 @@ command('lists the knobs with their defaults and ranges', async () => {
   assert.match(words, /--fate <list> how it ends, well or fail or .* \(default: well\)/);
 });
 
-command('has the same options for the experiments of the papers', async () => {
+command("offers the same options for the papers' experiments", async () => {
   const bench = await sweepCommand(['T5', '--help'], () => {});
   const words = bench?.helpInformation().replace(/\s+/g, ' ') ?? '';
   assert.match(words, /--repeat <n> trials of each point, from 1 to 1000 \(default: 5\)/);
   assert.match(words, /--seed <n>/);
 });
 
-command('says that clients take turns where there are more than cores', () => {
+command('notes when there are more clients than cores', () => {
   const { file } = makeUpRun({ workload: 'append', knobs: { clients: [1, 4] }, repeats: 1 });
-  assert.match(introduceSweep(file, 1), /^Up to 4 clients take turns on 2 cores\.$/m);
+  assert.match(introduceSweep(file, 1), /^Up to 4 clients compete for 2 cores\.$/m);
   const few = file.points.slice(0, 1);
-  assert.not.match(introduceSweep({ ...file, points: few }, 1), 'take turns');
+  assert.not.match(introduceSweep({ ...file, points: few }, 1), 'compete for');
 });
 
 for (const args of [
@@ -89,7 +89,7 @@ for (const args of [
   ['append', '--list'],
   [],
 ]) {
-  command(`leaves "bench ${args.join(' ')}" to the experiments`, async () => {
+  command(`treats "bench ${args.join(' ')}" as experiments`, async () => {
     assert.is(await sweepCommand(args, () => {}), undefined);
   });
 }
@@ -101,24 +101,24 @@ for (const args of [
   ['T5'],
   ['t5', '--quick'],
 ]) {
-  command(`takes "bench ${args.join(' ')}"`, async () => {
+  command(`treats "bench ${args.join(' ')}" as a sweep`, async () => {
     assert.ok(await sweepCommand(args, () => {}));
   });
 }
 
-command('makes every combination that can exist, and names the others', () => {
+command('builds every valid combination, and explains the omitted ones', () => {
   const { points, leftOut } = combineKnobs(tiny, { units: [2, 4], replicas: [1, 4], ratio: [0] });
   const labels = points.map((point) => labelOf(point, varyingKnobs(points)));
   assert.equal(labels, ['units=2 replicas=1', 'units=4 replicas=1', 'units=4 replicas=4']);
   assert.equal(leftOut, ['--units must be a multiple of --replicas=4: --units=2']);
 });
 
-command('refuses too many points', () => {
+command('rejects too many points', () => {
   const many = Array.from({ length: POINTS_MAX + 1 }, (_, i) => i);
   assert.throws(() => combineKnobs(tiny, { ratio: many }), /a sweep has at most 10000 points/);
 });
 
-command('every repeat has each point once, in an order of its own that the seed repeats', () => {
+command('runs each point once per repeat, in a shuffled order that the seed determines', () => {
   const order = orderTrials(20, 3, 7);
   const rounds = [1, 2, 3].map((repeat) =>
     order.filter((trial) => trial.repeat === repeat).map(({ point }) => point),
@@ -138,7 +138,7 @@ command('every repeat has each point once, in an order of its own that the seed 
   assert.not.equal(orderTrials(20, 3, 8), order);
 });
 
-command('says of notes that differ in their figures how far these go', () => {
+command('merges notes that differ only in numbers into ranges', () => {
   const notes = [
     'Of 10,000 a second 9,850.5 ended.',
     'Of 10,000 a second 900 ended.',
@@ -150,7 +150,7 @@ command('says of notes that differ in their figures how far these go', () => {
   ]);
 });
 
-command('tells the time left from what the trials before took', () => {
+command('estimates the remaining time from the finished trials', () => {
   let now = 0;
   let text = '';
   const stream = { write: (line: string) => (text += line) };

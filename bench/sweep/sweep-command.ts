@@ -1,7 +1,7 @@
 /**
- * `tangolog bench WORKLOAD` sweeps over the knobs of a workload, and `tangolog bench T5` runs the experiment
- * of a paper. The first argument decides what options there are, so it is looked for before any of them is
- * read.
+ * `tangolog bench WORKLOAD` sweeps over the knobs of a workload, and `tangolog bench T5` runs a paper's
+ * experiment. The first argument determines the available options, so it is extracted before the options
+ * are parsed.
  */
 import { Command, Option } from 'commander';
 import {
@@ -23,21 +23,25 @@ const REPEATS: Bounds = { min: 1, max: 1000 };
 const RATE: Bounds = { min: 1, max: 1e9 };
 const SEED: Bounds = { min: 0, max: Number.MAX_SAFE_INTEGER };
 
-/** Experiments of the papers on CORFU, C1 to C10, and on Tango, T1 to T14. */
+/** The experiments of the CORFU papers (C1 to C10) and of the Tango paper (T1 to T14). */
 const PAPERS: readonly string[] = [
   ...Array.from({ length: 10 }, (_, i) => `C${i + 1}`),
   ...Array.from({ length: 14 }, (_, i) => `T${i + 1}`),
 ];
 
 const HELP: ReadonlySet<string> = new Set(['--help', '-h']);
-/** Options without a value. */
+/** The options that have no value. */
 const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', ...HELP]);
-/** Those that experiments have: with no others, a name that is both is that of the experiment. */
+/**
+ * The options of experiments. If only these are given, a name shared with a workload means the experiment.
+ */
 const OF_EXPERIMENTS: ReadonlySet<string> = new Set(['--list', '--quick', '--json']);
 
 type OnExit = (code: number) => void;
 
-/** The command `bench` for what follows it; undefined: it is about experiments. */
+/**
+ * Builds the `bench` command for the arguments after it. Resolves to undefined if they select experiments.
+ */
 export async function sweepCommand(
   args: readonly string[],
   onExit: OnExit,
@@ -61,33 +65,33 @@ export async function sweepCommand(
 
 function explainBoth(name: string): string {
   return `
-An experiment has this name, too: it runs where there is no option but --quick and --json.
-For a sweep, give another one, as \`tangolog bench ${name} --seconds 1\`.`;
+An experiment has the same name. It runs if no option other than --quick and --json is given.
+To run the sweep, add any other option, as in \`tangolog bench ${name} --seconds 1\`.`;
 }
 
-/** The name as it is listed: `t5` is T5. */
+/** Normalizes a name, so that `t5` becomes `T5`. */
 export function sweepNamed(name: string): string {
   const inCapitals = name.toUpperCase();
   return PAPERS.includes(inCapitals) ? inCapitals : name;
 }
 
-/** What `bench` takes beside the names of experiments. */
+/** Resolves to the names that `bench` accepts in addition to the names of experiments. */
 export async function sweepNames(): Promise<readonly string[]> {
   return [...(await loadWorkloads()).map(({ name }) => name), ...PAPERS];
 }
 
-/** For `bench --list`. */
+/** Resolves to the part of `bench --list` that shows the sweeps. */
 export async function listSweeps(): Promise<string> {
   const workloads = await loadWorkloads();
   const rows = workloads.map(({ name, summary }) => [name, summary]);
   return [
-    textTable(['workload', `what; --help after its name shows its knobs`], rows),
+    textTable(['workload', 'description (add --help to a name to list its knobs)'], rows),
     '',
-    'C1 to C10 and T1 to T14 are the experiments of the papers on CORFU and on Tango.',
+    'C1 to C10 and T1 to T14 are the experiments of the CORFU and Tango papers.',
   ].join('\n');
 }
 
-/** The first argument that is neither an option nor the value of one, and the options given. */
+/** Returns the first positional argument and the names of all options. */
 function splitArguments(args: readonly string[]): { name?: string; flags: readonly string[] } {
   const flags: string[] = [];
   const names: string[] = [];
@@ -124,15 +128,15 @@ function workloadCommand(
   const { name, summary, knobs } = workload;
   const command = new Command('bench')
     .description(
-      `${name}: ${summary}. Every knob takes a list, as 1,2,4, and every combination is measured.`,
+      `${name}: ${summary}. Every knob accepts a list such as 1,2,4, and every combination is measured.`,
     )
     .usage(`${name} [options]`)
-    .argument('<workload>', 'what the sweep measures');
+    .argument('<workload>', 'the workload to measure');
   addKnobs(command, knobs);
   addCommonOptions(command)
     .option(
       '--rate <n>',
-      'operations per second of all clients together, begun by the clock (default: as fast as they go)',
+      'target operations per second of all clients together (default: full speed)',
       numberOption('--rate', RATE),
     )
     .addOption(new Option('--json <file>').argParser(refuseJson).hideHelp());
@@ -166,7 +170,9 @@ function refuseJson(): never {
 
 function paperCommand(name: string, args: readonly string[], onExit: OnExit): Command {
   const command = new Command('bench')
-    .description(`${name}: an experiment of a paper, beside the figures that the paper has`)
+    .description(
+      `${name}: repeats an experiment of a paper and shows the paper's results for comparison`,
+    )
     .usage(`${name} [options]`)
     .argument('<experiment>', 'the experiment of a paper');
   return addCommonOptions(command).action(async (_name: string, flags: CommonFlags) => {
@@ -182,7 +188,7 @@ function addCommonOptions(command: Command): Command {
   return command
     .option(
       '--seconds <n>',
-      `seconds of each trial, from ${SECONDS.min} to ${SECONDS.max} (default: ${seconds})`,
+      `duration of each trial, from ${SECONDS.min} to ${SECONDS.max} (default: ${seconds})`,
       numberOption('--seconds', SECONDS),
     )
     .option(
@@ -192,9 +198,9 @@ function addCommonOptions(command: Command): Command {
     )
     .option(
       '--seed <n>',
-      'the order of the trials (default: another one each time)',
+      'seed for the order of the trials (default: random)',
       integerOption('--seed', SEED),
     )
     .option('--out <folder>', 'a new folder for results.csv, run.json, histograms and report.html')
-    .option('--quick', 'one very short trial a point, which shows that things work');
+    .option('--quick', 'a smoke test with one very short trial per point');
 }

@@ -1,5 +1,6 @@
 /**
- * Says how far a sweep is: on a terminal in one line that changes, otherwise in a line a trial.
+ * Shows the progress of a sweep. On a terminal it updates one line, and otherwise it prints one line per
+ * trial.
  *
  *   trial 7 of 40, 1 min 12 s left: clients=2 window=16, repeat 1
  */
@@ -37,13 +38,13 @@ export class SweepProgress implements Disposable {
     else this.#live ??= new Progress(this.#stream, () => this.#line());
   }
 
-  /** A sentence that stays. */
+  /** Prints a message that the progress line does not overwrite. */
   tell(sentence: string): void {
     this[Symbol.dispose]();
     this.#stream.write(`${sentence}\n`);
   }
 
-  /** Clears the line. */
+  /** Clears the progress line. */
   [Symbol.dispose](): void {
     this.#live?.stop();
     this.#live = undefined;
@@ -53,7 +54,9 @@ export class SweepProgress implements Disposable {
     return `${this.#what} ${this.#begun} of ${this.#trials}${this.#left()}: ${this.#label}`;
   }
 
-  /** From what the trials before this one took; nothing is known during the first. */
+  /**
+   * Estimates the remaining time from the finished trials. Returns an empty string during the first trial.
+   */
   #left(): string {
     const done = this.#begun - 1;
     if (done === 0) return '';
@@ -63,7 +66,7 @@ export class SweepProgress implements Disposable {
   }
 }
 
-/** `42 s`, `1 min 12 s`, `2 h 5 min`. */
+/** Formats a duration as `42 s`, `1 min 12 s` or `2 h 5 min`. */
 function describeTime(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   if (seconds < 60) return `${seconds} s`;

@@ -1,4 +1,4 @@
-/** What a sweep says on standard output: before it begins, and at its end. */
+/** The text that a sweep prints to standard output before it starts and after it finishes. */
 
 import { SHARE_MIN } from '../../cli/run/other-load.ts';
 import { count } from '../../cli/text/counted-words.ts';
@@ -10,47 +10,47 @@ import type { RunFile } from './run-file.ts';
 import { sweepTable } from './sweep-table.ts';
 import { sumUpNotes } from './trial-notes.ts';
 
-/** The machine, the size of the sweep, and the knobs that are the same for all points. */
+/** Describes the machine, the size of the sweep, and the knobs that all points share. */
 export function introduceSweep(run: RunFile, seed: number): string {
   const { points, repeats, seconds, rate, coreToCoreNs, machine } = run;
   const workloads = [...new Set(points.map(({ workload }) => workload))].join(', ');
   const varying = varyingKnobs(points);
   const fixed = Object.entries(points[0].knobs).filter(([name]) => !varying.includes(name));
-  const load = rate === undefined ? 'as fast as they go' : `${rate} operations/s`;
+  const load = rate === undefined ? 'at full speed' : `${rate} operations/s`;
   const trials = points.length * repeats;
   const lines = [
     describeMachine(machine),
     isCoreToCore(coreToCoreNs)
-      ? `A word takes ${coreToCoreNs} ns from one core to another.`
-      : 'The machine is too busy to measure how long a word takes from one core to another.',
+      ? `The core-to-core latency is ${coreToCoreNs} ns.`
+      : 'The machine is too busy to measure the core-to-core latency.',
     '',
     `${workloads}: ${count(points.length, 'point')} × ${count(repeats, 'repeat')} = ` +
       `${count(trials, 'trial')} of ${seconds} s, ${load}; --seed ${seed} repeats their order`,
   ];
   const clients = Math.max(...points.map(({ knobs }) => Number(knobs.clients ?? 1)));
   if (clients > machine.cores) {
-    lines.push(`Up to ${clients} clients take turns on ${count(machine.cores, 'core')}.`);
+    lines.push(`Up to ${clients} clients compete for ${count(machine.cores, 'core')}.`);
   }
   if (fixed.length > 0) lines.push(listParameters(Object.fromEntries(fixed)));
   return lines.join('\n');
 }
 
-/** The table of all points, and what the reader has to know about it. */
+/** Returns the table of all points, followed by warnings and notes. */
 export function concludeSweep(run: RunFile, width: number): string {
   const { points, trials, repeats } = run;
   const planned = points.length * repeats;
-  if (trials.length === 0) return '\nInterrupted before the first trial ended.';
+  if (trials.length === 0) return '\nInterrupted before the first trial finished.';
   const lines = ['', sweepTable(points, trials, width), ''];
   if (trials.some(({ repeat }) => repeat > 1)) {
-    lines.push('The median of the repeats, and in brackets the range of them.');
+    lines.push('Values are medians of the repeats, with their range in brackets.');
   }
   if (trials.length < planned) {
     lines.push(`Interrupted: ${trials.length} of ${planned} trials were run.`);
   }
   const busy = trials.filter(({ otherLoad }) => otherLoad > SHARE_MIN).length;
   if (busy > 0) {
-    const share = `more than ${Math.round(100 * SHARE_MIN)} % of this machine`;
-    lines.push(`Other processes took ${share} in ${busy} of ${count(trials.length, 'trial')}.`);
+    const share = `more than ${Math.round(100 * SHARE_MIN)} % of the CPU`;
+    lines.push(`Other processes used ${share} in ${busy} of ${count(trials.length, 'trial')}.`);
   }
   lines.push(...sumUpNotes(trials));
   return lines.join('\n').trimEnd();

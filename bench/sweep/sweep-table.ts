@@ -1,5 +1,5 @@
 /**
- * All points of a sweep as a table for people: the median of the repeats, with the lowest and the highest.
+ * Formats the points of a sweep as a text table, with the median, minimum and maximum of the repeats.
  *
  *   clients                         rate                 latency p99
  *         1   310 K/s (301 K/s–315 K/s)   4.10 µs (3.90 µs–5.20 µs)
@@ -11,7 +11,9 @@ import { namesOf } from './results-csv.ts';
 import type { RunTrial } from './run-file.ts';
 import type { Point } from './trial.ts';
 
-/** How the name of a figure ends, the unit as humanise knows it, and how many of these that is. */
+/**
+ * For each suffix of a metric's name: the unit that `humanise` accepts, and the factor that converts to it.
+ */
 const UNITS: readonly (readonly [end: string, unit: string, factor: number])[] = [
   ['_per_s', '/s', 1],
   ['_ns', 'ns', 1],
@@ -27,7 +29,7 @@ interface Column {
   readonly cells: readonly string[];
 }
 
-/** Where the columns take more than `width` characters, the table goes on below, as often as it must. */
+/** Returns the table. If it is wider than `width` characters, it is split into several tables. */
 export function sweepTable(
   points: readonly Point[],
   trials: readonly RunTrial[],
@@ -45,7 +47,7 @@ export function sweepTable(
   return blocksOf(fixed, columns, width).join('\n\n');
 }
 
-/** `latency_p99_us` is `latency p99`. */
+/** Formats a metric's name without its unit: `latency_p99_us` becomes `latency p99`. */
 export function figureName(figure: string): string {
   return figure.slice(0, figure.length - unitOf(figure)[0].length).replaceAll('_', ' ');
 }
@@ -73,7 +75,7 @@ function figureColumn(name: string, points: readonly Point[], trials: readonly R
   return { head: figureName(name), cells };
 }
 
-/** Every block has the fixed columns, and at least one other. */
+/** Splits the columns into tables. Each table has the fixed columns and at least one other column. */
 function blocksOf(fixed: readonly Column[], columns: readonly Column[], width: number): string[] {
   const blocks: string[] = [];
   let inBlock: Column[] = [];

@@ -1,4 +1,4 @@
-/** Whole sweeps over a tiny workload, in processes of their own as always. */
+/** Runs complete sweeps over a trivial workload, with each trial in its own process. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,7 +65,7 @@ async function run(plan: Plan, place: SweepPlace = {}): Promise<Ended> {
   return { code, ...said, run: JSON.parse(readFileSync(join(out, 'run.json'), 'utf8')) };
 }
 
-sweeps('leaves a folder with every trial, and shows the medians of all points', async () => {
+sweeps('writes every trial to the folder, and prints the medians of all points', async () => {
   const points = [
     { units: 2, fate: 'well' },
     { units: 4, fate: 'well' },
@@ -97,24 +97,24 @@ sweeps('leaves a folder with every trial, and shows the medians of all points', 
   assert.is(found.trials.length, 4);
   for (const { point, repeat, histogramFiles } of found.trials) {
     assert.equal(histogramFiles, { latency: `histograms/${point}-${repeat}-latency.hgrm` });
-    // In microseconds.
+    // The values are in microseconds.
     const lowest = point === 0 ? / 2\.000 0\.0000/ : / 4\.\d+ 0\.0000/;
     assert.match(readFileSync(join(out, histogramFiles.latency), 'utf8'), lowest);
   }
 });
 
-sweeps('goes on after trials that fail, and says why they did', async () => {
+sweeps('continues after failed trials, and reports why they failed', async () => {
   const fates = ['fail', 'die', 'crash', 'well'];
   const { code, text, progress, run: found } = await run(sweepOf(fates.map((fate) => ({ fate }))));
   assert.is(code, 1);
   const notes = found.trials.map(({ point, notes: [note] }) => `${fates[point]}: ${note}`);
   assert.equal(notes.sort(), [
-    'crash: This trial ended with exit code 1: Error: not caught.',
-    'die: This trial was ended by SIGKILL.',
-    'fail: This trial failed: it was told to.',
+    'crash: This trial exited with code 1: Error: not caught.',
+    'die: This trial was killed by SIGKILL.',
+    'fail: This trial failed: requested failure.',
     'well: It did next to nothing.',
   ]);
-  assert.match(progress, /^The trial fate=fail, repeat 1 failed: it was told to\.$/m);
+  assert.match(progress, /^The trial fate=fail, repeat 1 failed: requested failure\.$/m);
   assert.match(text, /^die +- +-$/m);
   assert.ok(existsSync(join(out, 'report.html')), progress);
 });
@@ -123,10 +123,10 @@ sweeps('kills a trial that hangs', async () => {
   const place = { deadlineMs: 200 };
   const { code, run: found } = await run(sweepOf([{ fate: 'block' }]), place);
   assert.is(code, 1);
-  assert.equal(found.trials[0].notes, ['This trial had not ended after 0.2 s and was killed.']);
+  assert.equal(found.trials[0].notes, ['This trial timed out after 0.2 s and was killed.']);
 });
 
-/** The trial, and what it has started; empty until it runs. */
+/** Returns the process ids of the trial and its child. The list is empty until the trial runs. */
 function startedPids(): number[] {
   if (!existsSync(pids)) return [];
   return readFileSync(pids, 'utf8').split(/\s+/).filter(Boolean).map(Number);
@@ -135,27 +135,30 @@ function startedPids(): number[] {
 function isGone(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    // A zombie is dead and still has its id.
+    // A zombie has exited but still has its process id.
     return / Z /.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== 'EPERM';
   }
 }
 
-sweeps('an interrupt ends the trial with all it has started, and keeps what was done', async () => {
-  process.env[PIDS_FILE] = pids;
-  const ended = run(sweepOf([{ fate: 'wait' }]));
-  await until('the trial runs', () => startedPids().length === 2);
-  process.kill(process.pid, 'SIGINT');
-  const { code, text, run: found } = await ended;
-  assert.is(code, 130);
-  assert.match(text, /^Interrupted/m);
-  assert.equal(found.trials, []);
-  assert.ok(existsSync(join(out, 'report.html')), text);
-  await until('no process is left', () => startedPids().every(isGone));
-});
+sweeps(
+  'kills the trial and its children on an interrupt, and still writes the report',
+  async () => {
+    process.env[PIDS_FILE] = pids;
+    const ended = run(sweepOf([{ fate: 'wait' }]));
+    await until('the trial runs', () => startedPids().length === 2);
+    process.kill(process.pid, 'SIGINT');
+    const { code, text, run: found } = await ended;
+    assert.is(code, 130);
+    assert.match(text, /^Interrupted/m);
+    assert.equal(found.trials, []);
+    assert.ok(existsSync(join(out, 'report.html')), text);
+    await until('no process is left', () => startedPids().every(isGone));
+  },
+);
 
-sweeps('nothing is left behind by a sweep that is killed', async () => {
+sweeps('leaves no process behind if the sweep itself is killed', async () => {
   const sweep = JSON.stringify(sweepOf([{ fate: 'block' }]));
   const module = new URL(`./sweep${extname(import.meta.url)}`, import.meta.url).href;
   const program = join(folder, 'program.mjs');

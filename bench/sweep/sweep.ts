@@ -1,5 +1,5 @@
 /**
- * Measures points again and again, each time in a fresh process, and puts what it finds into a folder:
+ * Runs a sweep: measures every point several times, each time in a new process, and saves the results.
  *
  *   points × repeats ──▶ order ──▶ trial, trial, trial … ──▶ table
  *                                    └──▶ results.csv, run.json, histograms/ ──▶ report.html
@@ -17,44 +17,44 @@ import { orderTrials, type PlannedTrial } from './trial-order.ts';
 import { runTrial, type TrialOutcome } from './trial-runner.ts';
 
 const EXIT_FAILED = 1;
-/** As a shell says it of a program that was interrupted. */
+/** The exit code that shells use for SIGINT. */
 const EXIT_INTERRUPTED = 130;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 const SEED_END = 2 ** 32;
-/** Of a table that no terminal shows. */
+/** The width of the table if standard output is not a terminal. */
 const COLUMNS_USUAL = 120;
 
 export interface Sweep extends RunPlan {
-  /** For all that is found. */
+  /** The folder for all results. */
   readonly folder?: ResultsFolder;
-  /** Writes report.html at the end; undefined: that of the sweep alone. */
+  /** Writes report.html at the end. Defaults to a report of the sweep alone. */
   readonly report?: typeof writeReport;
-  /** Of the order in which the trials run. */
+  /** The seed for the order of the trials. */
   readonly seed?: number;
 }
 
-/** Where a sweep runs; a test has places of its own. */
+/** The dependencies of a sweep, which tests replace. */
 export interface SweepPlace {
   /** The module that exports `workloads`. */
   readonly workloads?: URL;
-  /** After which a trial is killed. */
+  /** The time after which a trial is killed. */
   readonly deadlineMs?: number;
-  /** Resolves to `coreToCoreNs` of the run. */
+  /** Measures the core-to-core latency in nanoseconds. */
   readonly measureWord?: () => Promise<number>;
   readonly print?: (text: string) => void;
   readonly progress?: ProgressStream;
 }
 
 /**
- * Resolves to the exit code: 0; 1 if a trial failed, and the others ran; 130 after an interrupt, with what
- * was done until then in the folder.
+ * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run), and 130 after an
+ * interrupt. After an interrupt, the folder contains the finished trials.
  */
 export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<number> {
   const { print = console.log, progress: stream = process.stderr } = place;
   const { folder } = sweep;
   return interruptible(INTERRUPTS, async (stop) => {
     const seed = sweep.seed ?? Math.floor(Math.random() * SEED_END);
-    // The line that repeats it.
+    // Record a command line that reproduces the order of the trials.
     const { command: given } = sweep;
     const command = sweep.seed === undefined ? [...given, '--seed', String(seed)] : given;
     const run = await beginRun({ ...sweep, command }, place.measureWord);
@@ -72,7 +72,7 @@ export async function runSweep(sweep: Sweep, place: SweepPlace = {}): Promise<nu
   });
 }
 
-/** Whether there is one: without it, the files are still what was measured. */
+/** Writes the report and resolves to whether that succeeded. The other files are valid without it. */
 async function report(
   sweep: Sweep,
   { path }: ResultsFolder,
@@ -84,7 +84,7 @@ async function report(
     await (sweep.report ?? usual.writeReport)(path, run);
     return true;
   } catch (error) {
-    progress.tell(`There is no report.html: ${(error as Error).message}`);
+    progress.tell(`Could not write report.html: ${(error as Error).message}`);
     return false;
   }
 }
@@ -98,7 +98,7 @@ interface Trials {
   readonly stop: AbortSignal;
 }
 
-/** Resolves to the number of those that failed. */
+/** Resolves to the number of failed trials. */
 async function runTrials({ run, order, folder, progress, place, stop }: Trials): Promise<number> {
   const varying = varyingKnobs(run.points);
   let failures = 0;

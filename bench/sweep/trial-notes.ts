@@ -1,9 +1,11 @@
-/** What the trials of a sweep have noted, for the reader of its table or its report. */
+/** Merges the notes of a sweep's trials for its table and its report. */
 import type { RunTrial } from './run-file.ts';
 
 const NUMBERS = /\d+(?:[.,]\d+)*/g;
 
-/** Each sentence once; those that differ only in figures are one, with the least and the most of each. */
+/**
+ * Returns each note once. Notes that differ only in their numbers are merged, with a range for each number.
+ */
 export function sumUpNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[] {
   const kinds = new Map<string, string[]>();
   for (const note of trials.flatMap(({ notes }) => notes)) {
@@ -30,7 +32,7 @@ function rangesOf(notes: readonly string[]): string {
   });
 }
 
-/** Of `9,850.5`. */
+/** Parses a number such as `9,850.5`. */
 function sizeOf(number: string): number {
   return Number(number.replaceAll(',', ''));
 }

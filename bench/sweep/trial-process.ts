@@ -1,6 +1,6 @@
 /**
- * The process of one trial: it is told what to measure, answers once, and ends when its parent lets go of it
- * or is gone.
+ * The entry file of a trial's process. It receives one order, sends one answer, and exits when its parent
+ * disconnects or dies.
  */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -10,26 +10,26 @@ import type { Trial, TrialResult } from './trial.ts';
 
 export interface TrialOrder {
   readonly trial: Trial;
-  /** Id of the process that asks. */
+  /** The process id of the parent. */
   readonly parent: number;
-  /** Folders that go with this process if the parent cannot remove them any more. */
+  /** The folders that this process removes if the parent dies. */
   readonly folders: readonly string[];
-  /** URL of the module that exports `workloads`; undefined: the usual one. */
+  /** The URL of the module that exports `workloads`. Defaults to the built-in workloads. */
   readonly workloads?: string | undefined;
 }
 
 export type TrialAnswer =
-  | { readonly result: TrialResult /** Of all its threads. */; readonly cpuMs: number }
+  | { readonly result: TrialResult /** Includes all threads. */; readonly cpuMs: number }
   | { readonly error: string };
 
 const ORPHAN_WORKER = new URL(`./orphan-worker${extname(import.meta.url)}`, import.meta.url);
 
 let isMeasuring = false;
 
-// Undefined where this was not started by runTrial().
+// `process.send` is undefined unless `runTrial()` started this process.
 if (process.send !== undefined) {
   process.once('disconnect', () => {
-    // In the middle of a trial the parent is gone, and the guard ends everything.
+    // A disconnect during the trial means that the parent died. The watchdog then cleans up.
     if (!isMeasuring) process.exit();
   });
   process.once('message', (order) => void serve(order as TrialOrder));
@@ -38,7 +38,7 @@ if (process.send !== undefined) {
 async function serve(order: TrialOrder): Promise<void> {
   isMeasuring = true;
   const { parent, folders } = order;
-  // In a thread of its own: a workload may block this one.
+  // The watchdog needs its own thread, because a workload may block this thread.
   const guard = new Worker(ORPHAN_WORKER, { workerData: { parent, folders } satisfies Guarded });
   await new Promise((resolve) => guard.once('online', resolve));
   guard.unref();
@@ -52,7 +52,7 @@ async function answer({ trial, workloads }: TrialOrder): Promise<TrialAnswer> {
   try {
     const name = trial.point.workload;
     const workload = (await loadWorkloads(workloads)).find((one) => one.name === name);
-    if (workload === undefined) throw new Error(`there is no workload ${name}`);
+    if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
     const result = await workload.run(trial);
     const { user, system } = process.cpuUsage();
     return { result, cpuMs: (user + system) / 1000 };
@@ -61,7 +61,7 @@ async function answer({ trial, workloads }: TrialOrder): Promise<TrialAnswer> {
   }
 }
 
-/** One line; with the place, where the message alone does not say what is wrong. */
+/** Describes an error in one line. For errors that indicate a bug, it adds the top stack frame. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const isBug = error instanceof TypeError || error instanceof RangeError;

@@ -1,5 +1,5 @@
 /**
- * Runs one trial in a process of its own, and leaves nothing of it behind, however it ends:
+ * Runs one trial in its own process, and removes its processes and files however it ends:
  *
  *   this process ── order ──▶ trial-process ── starts ──▶ threads, servers
  *                ◀── answer ──                            one process group
@@ -17,39 +17,39 @@ const PROCESS = fileURLToPath(
   new URL(`./trial-process${extname(import.meta.url)}`, import.meta.url),
 );
 
-/** For what a trial does before and after its load, as filling maps with millions of keys. */
+/** The time allowed for a trial's setup and teardown, such as filling maps with millions of keys. */
 const PREPARATION_MS_MAX = 120_000;
-/** A trial on a busy machine takes that many times its seconds. */
+/** On a busy machine, a trial may take up to this multiple of its nominal duration. */
 const PATIENCE = 10;
-/** For what a killed process has started to notice that, and to clean up. */
+/** The time that the children of a killed process get to notice its exit and clean up. */
 const CLEAN_UP_MS_MAX = 500;
 const KILL_MS_MAX = 200;
 const LOOK_MS = 10;
-/** Of what it says on standard error: the end tells why it died. */
+/** The number of trailing characters of standard error that are retained to explain a crash. */
 const ERROR_TEXT_MAX = 8192;
 
 export type TrialOutcome =
   | { readonly result: TrialResult /** See OtherLoad. */; readonly otherLoad: number }
-  /** The end of a sentence that begins with the trial. */
+  /** `failure` completes a sentence that starts with "The trial". */
   | { readonly failure: string; readonly otherLoad: number }
   | 'interrupted';
 
 export interface TrialPlace {
-  /** Kills the trial. */
+  /** Aborting this signal kills the trial. */
   readonly stop: AbortSignal;
-  /** The module with the workloads; undefined: the usual one. */
+  /** The module that exports the workloads. Defaults to the built-in workloads. */
   readonly workloads?: URL | undefined;
-  /** Undefined: a generous one. */
+  /** The time after which the trial is killed. The default is generous. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** Resolves once the process and all that it has started are gone. */
+/** Resolves after the trial's process and all its children have exited. */
 export async function runTrial(trial: Trial, place: TrialPlace): Promise<TrialOutcome> {
   const { stop, deadlineMs = PREPARATION_MS_MAX + PATIENCE * trial.seconds * 1000 } = place;
   if (stop.aborted) return 'interrupted';
   using scratch = new ScratchFolders();
   const others = new OtherLoad();
-  // A process group of its own: an interrupt from the keyboard is for this process alone.
+  // Use a separate process group, so that Ctrl-C reaches only this process.
   const child = fork(PROCESS, {
     detached: true,
     env: scratch.environment,
@@ -64,7 +64,7 @@ export async function runTrial(trial: Trial, place: TrialPlace): Promise<TrialOu
   child.once('message', (message) => {
     answer = message as TrialAnswer;
     otherLoad = others.share('cpuMs' in answer ? answer.cpuMs : 0);
-    // It ends once it is disconnected.
+    // The child exits when it is disconnected.
     child.disconnect();
   });
   const kill = (): unknown => child.kill('SIGKILL');
@@ -79,7 +79,7 @@ export async function runTrial(trial: Trial, place: TrialPlace): Promise<TrialOu
     folders: scratch.paths,
     workloads: place.workloads?.href,
   };
-  // If it has died meanwhile, its exit says so.
+  // Ignore a send error: if the child has died, its exit reports that.
   child.send(order, () => {});
   const end = await exited;
   clearTimeout(timer);
@@ -87,17 +87,17 @@ export async function runTrial(trial: Trial, place: TrialPlace): Promise<TrialOu
   await endGroup(child.pid);
   if (stop.aborted) return 'interrupted';
   if (isLate)
-    return { failure: `had not ended after ${deadlineMs / 1000} s and was killed`, otherLoad };
+    return { failure: `timed out after ${deadlineMs / 1000} s and was killed`, otherLoad };
   if (answer === undefined) return { failure: `${end}${lastError(errorText())}`, otherLoad };
   if ('error' in answer) return { failure: `failed: ${answer.error}`, otherLoad };
   return { result: answer.result, otherLoad };
 }
 
-/** Why there is no process any more; never rejects. */
+/** Resolves to a description of how the process exited. Never rejects. */
 function exitOf(child: ChildProcess): Promise<string> {
   return new Promise((resolve) => {
     child.once('exit', (code, signal) => {
-      resolve(signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`);
+      resolve(signal === null ? `exited with code ${code}` : `was killed by ${signal}`);
     });
     child.on('error', ({ message }) => {
       if (child.pid === undefined) resolve(`could not start: ${message}`);
@@ -113,13 +113,13 @@ function collect({ stderr }: ChildProcess): () => string {
   return () => text;
 }
 
-/** Node shows code and stack around the line that says what happened; what it warned of stands before. */
+/** Extracts the last error line from Node's output, which also contains warnings, source code and a stack. */
 function lastError(text: string): string {
   const line = text.match(/^(?:FATAL ERROR|\w*Error\b).*$/gm)?.at(-1);
   return line === undefined ? '' : `: ${line}`;
 }
 
-/** Whatever the process has started and not ended itself. */
+/** Waits for the rest of the trial's process group to exit, and kills it if that takes too long. */
 async function endGroup(leader: number | undefined): Promise<void> {
   if (leader === undefined) return;
   const startMs = performance.now();
@@ -127,13 +127,13 @@ async function endGroup(leader: number | undefined): Promise<void> {
   while (signalGroup(leader, 0)) {
     const forMs = performance.now() - startMs;
     if (forMs > CLEAN_UP_MS_MAX && !isKilled) isKilled = signalGroup(leader, 'SIGKILL');
-    // A zombie stays in the table of processes.
+    // Stop waiting eventually, because a zombie remains in the process table.
     if (forMs > CLEAN_UP_MS_MAX + KILL_MS_MAX) return;
     await sleep(LOOK_MS);
   }
 }
 
-/** False: there is no such group any more. */
+/** Signals a process group. Returns false if the group no longer exists. */
 function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(-leader, signal);

@@ -1,53 +1,55 @@
 /**
- * What a sweep is made of. Every combination of knobs is a point, and each point is measured several times,
- * every time in a fresh process:
+ * The basic types of a sweep. Every combination of knob values is a point. Each point is measured in
+ * several trials, and each trial runs in a new process:
  *
  *   --clients 1,2 --window 1,16 --repeat 3   ──▶   4 points   ──▶   12 trials, in random order
  */
 
-/** A knob's value, as it is given on the command line: `--clients 2`, `--link direct`. */
+/** The value of a knob, as in `--clients 2` or `--link direct`. */
 export type KnobValue = number | string;
 
 export interface Point {
-  /** The name of one in workloads.ts: `append`, `read` … */
+  /** The name of a workload in workloads.ts, such as `append`. */
   readonly workload: string;
-  /** All knobs of the workload, by their names without dashes (`entryBytes`), in the order of its list. */
+  /** All knobs of the workload in its order, by their camel-case names, such as `entryBytes`. */
   readonly knobs: Readonly<Record<string, KnobValue>>;
 }
 
 export interface Trial {
   readonly point: Point;
-  /** From 1. */
+  /** The number of the repeat, starting at 1. */
   readonly repeat: number;
   readonly seconds: number;
-  /** Operations per second of all clients together, begun by the clock; undefined: as fast as they go. */
+  /**
+   * The target operations per second of all clients together. If undefined, the clients run at full speed.
+   */
   readonly rate?: number;
 }
 
-/** An interval of a trial in which something was killed or replaced. */
+/** One interval of a trial that kills or replaces threads. */
 export interface TimelineRow {
-  /** Since the load began; the end of the interval. */
+  /** The end of the interval, measured from the start of the load. */
   readonly ms: number;
-  /** That ended in it. */
+  /** The number of operations that completed in the interval. */
   readonly operations: number;
-  /** What happened in it, as `sequencer killed`. */
+  /** The event in the interval, such as `sequencer killed`. */
   readonly event?: string;
 }
 
 export interface TrialResult {
   /**
-   * By name, which ends with the unit: `rate_per_s`, `latency_p50_us`, `latency_p99_us`, `service_p99_us`,
-   * `count`, `aborted`. They are the columns of results.csv.
+   * The metrics, which are the columns of results.csv. A name ends with its unit, if it has one:
+   * `rate_per_s`, `latency_p50_us`, `service_p99_us`, `count`, `aborted`.
    */
   readonly figures: Readonly<Record<string, number>>;
   /**
-   * Nanoseconds, each as an HdrHistogram in its compressed form (base64): `latency`, from the planned start
-   * if there is a rate, and `service`, from the actual one.
+   * HdrHistograms in nanoseconds, in compressed base64 form. With a target rate, `latency` is measured from
+   * the scheduled start of an operation, and `service` from its actual start.
    */
   readonly histograms: Readonly<Record<string, string>>;
-  /** Operations that ended in each tenth of a second. */
+  /** The number of operations that completed in each tenth of a second. */
   readonly tenths: readonly number[];
   readonly timeline?: readonly TimelineRow[];
-  /** Sentences for the reader, as that the rate was not reached. */
+  /** Sentences for the reader, for example that the target rate was not reached. */
   readonly notes: readonly string[];
 }

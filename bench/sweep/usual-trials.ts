@@ -1,6 +1,6 @@
-/** How long and how often each point is measured by default. */
+/** The default duration and number of trials per point. */
 
 export const USUAL = { seconds: 1, repeats: 5 } as const;
 
-/** Of `--quick`, which shows that things work: the figures mean little. */
+/** The duration and number of trials with `--quick`, which is only a smoke test. */
 export const QUICK = { seconds: 0.1, repeats: 1 } as const;

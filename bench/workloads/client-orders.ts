@@ -1,30 +1,30 @@
-/** What the thread of a client is given, what it is told to do, and what it answers. */
+/** The messages between the main thread and a client thread. */
 import type { ClientTask } from './client-tasks.ts';
 import type { Counts, RateShare } from './load.ts';
 import type { RecordPlan } from './load-record.ts';
 
-/** Its workerData. */
+/** The `workerData` of a client thread. */
 export type ClientData = ClientTask & {
   readonly plan: RecordPlan;
   readonly record: SharedArrayBuffer;
 };
 
 export interface LoadOrder {
-  /** Of the load, on the clock of the process; absent: at once. */
+  /** The start of the load on the process's clock. If absent, the load starts immediately. */
   readonly startMs?: number;
-  /** Of a client that comes later, in the place of another one: from then on the calls are its own. */
+  /** For a client that replaces a killed client: the time from which the scheduled calls are its own. */
   readonly beginMs?: number;
-  /** From the start. */
+  /** The duration of the load, measured from `startMs`. */
   readonly ms: number;
   readonly window: number;
-  /** Absent: as fast as it goes. */
+  /** The client's share of the target rate. If absent, the client runs at full speed. */
   readonly share?: RateShare | undefined;
 }
 
-/** The answer to an order, and the first message, when the client is ready. */
+/** The answer to an order. */
 export interface ClientAnswer {
   readonly operations: number;
   readonly counts: Counts;
-  /** The calls were such that block. */
+  /** True if the client made blocking calls. */
   readonly blocked: boolean;
 }

@@ -1,4 +1,4 @@
-/** What the clients of each workload do, by what they are told. */
+/** Opens the client for a task of any workload. */
 import type { AppendTask } from './clients/append-client.ts';
 import type { FillTask } from './clients/fill-client.ts';
 import { type ObjectTask, openObjectClient } from './clients/object-client.ts';
@@ -9,7 +9,7 @@ import { openViewClient, type ViewTask } from './clients/view-client.ts';
 import type { LoadClient } from './load.ts';
 import type { ThreadTime } from './thread-time.ts';
 
-/** Structured-cloneable. */
+/** Describes what a client does. A task must be structured-cloneable. */
 export type ClientTask =
   | AppendTask
   | ReadTask
@@ -19,10 +19,10 @@ export type ClientTask =
   | ObjectTask
   | ViewTask;
 
-/** Opens a client for the calling thread, whose load runs by `time`. */
+/** Opens a client in the calling thread. `time` is the clock of its load. */
 export async function openClient(task: ClientTask, time: ThreadTime): Promise<LoadClient> {
   switch (task.kind) {
-    // Those that are imported here bring the inner modules of the log, which take long to load.
+    // These clients are imported lazily, because they use the log's internal modules, which load slowly.
     case 'append':
       return (await import('./clients/append-client.ts')).openAppendClient(task);
     case 'read':
@@ -43,5 +43,5 @@ export async function openClient(task: ClientTask, time: ThreadTime): Promise<Lo
 }
 
 function unknownTask(task: never): never {
-  throw new Error(`a client has no such task: ${JSON.stringify(task)}`);
+  throw new Error(`unknown client task: task=${JSON.stringify(task)}`);
 }

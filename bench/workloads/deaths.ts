@@ -1,5 +1,5 @@
 /**
- * Kills threads while a load runs, one after the other, and notes how the log gets over each death:
+ * Kills threads one at a time during a load, and records the phases of each recovery:
  *
  *   kill() ── noticed ──▶ next projection ── projected ──▶ chains complete again ── whole
  */
@@ -20,36 +20,36 @@ import type { ClientTask } from './client-tasks.ts';
 import type { ClientThread, ClientThreads } from './client-threads.ts';
 import { numberOf, wordOf } from './knobs.ts';
 
-/** `handover`: another sequencer takes over, and no thread dies. */
+/** What to kill. With `handover`, a new sequencer takes over and no thread dies. */
 export const VICTIMS = ['sequencer', 'unit', 'client', 'none', 'handover'] as const;
 export type Victim = (typeof VICTIMS)[number];
 
 const WHOLE_MS_MAX = 10_000;
-/** The cores belong to the threads that repair the log. */
+/** Poll with a timer instead of spinning, to leave the cores to the threads that repair the log. */
 const LOOK_MS = 1;
 
-/** In milliseconds since the load began. */
+/** The phases of one failure, in milliseconds since the start of the load. */
 export interface Death {
   readonly atMs: number;
-  /** The thread has ended; that of a handover: when it began. */
+  /** When the thread had exited. Not set for a handover, whose phases count from `atMs`. */
   noticedMs?: number;
-  /** The next projection is installed. */
+  /** When the next projection was installed. */
   projectedMs?: number;
-  /** A spare has joined the chain of a unit that died. */
+  /** When a spare had completed the chain of the killed unit. */
   wholeMs?: number;
-  /** Of the entries that the spare got. */
+  /** The rate at which the spare copied entries. */
   copiedPerSecond?: number;
 }
 
 export class Deaths {
-  /** With `none`, the moments at which no thread dies. */
+  /** All failures. With the victim `none`, these are the times at which a thread would have been killed. */
   readonly all: Death[] = [];
-  /** The clients that are not killed. */
+  /** The tasks of the clients that are never killed. */
   readonly survivors: readonly ClientTask[];
   readonly #trial: Trial;
   readonly #bench: BenchLog;
   readonly #victim: Victim;
-  /** What the clients do that die one after the other. */
+  /** The task of the client that is repeatedly killed and replaced. */
   readonly #mortal: ClientTask | undefined;
   #next: ClientThread | undefined;
 
@@ -65,13 +65,13 @@ export class Deaths {
     return this.#victim === 'none' || this.#victim === 'handover' ? 0 : this.all.length;
   }
 
-  /** In the timeline. */
+  /** The label of a failure in the timeline. */
   get event(): string | undefined {
     if (this.#victim === 'handover') return 'sequencer replaced';
     return this.#victim === 'none' ? undefined : `${this.#victim} killed`;
   }
 
-  /** The client that dies first is there from the beginning. */
+  /** Starts the next client to be killed. The first one starts before the load. */
   async prepare(threads: ClientThreads): Promise<void> {
     if (this.#mortal !== undefined) this.#next = await threads.join(this.#mortal);
   }
@@ -95,14 +95,14 @@ export class Deaths {
     }
   }
 
-  /** `beginMs`: when the one before it died. */
+  /** Starts the load of the next client to be killed. `beginMs` is when its predecessor died. */
   #begin(startMs: number, beginMs: number): void {
     const { point, rate: perSecond, seconds } = this.#trial;
     const clients = numberOf(point, 'clients');
     const share = perSecond === undefined ? undefined : { perSecond, clients, client: clients - 1 };
     const window = numberOf(point, 'window');
     const order = { startMs, beginMs, ms: seconds * 1000, window, share };
-    // It ends as the load does, or is killed before.
+    // The order is rejected if the client is killed before the load ends.
     this.#next?.run(order).catch(() => {});
   }
 
@@ -132,12 +132,12 @@ export class Deaths {
 async function until(isReached: () => boolean): Promise<void> {
   const lateMs = processMs() + WHOLE_MS_MAX;
   while (!isReached()) {
-    if (processMs() > lateMs) throw new Error(`the log is whole in time: ${WHOLE_MS_MAX} ms`);
+    if (processMs() > lateMs) throw new Error(`the log did not recover within ${WHOLE_MS_MAX} ms`);
     await setTimeout(LOOK_MS);
   }
 }
 
-/** Resolves to how many entries a second the spare gets of those that the dead unit held. */
+/** Waits until the spare has the dead unit's entries, and resolves to the entries copied per second. */
 async function watchCopy(memory: LogMemory, epoch: number): Promise<number> {
   const read = () => memory.layoutStore.read(epoch + 1);
   await until(() => read() !== undefined);
@@ -146,7 +146,7 @@ async function watchCopy(memory: LogMemory, epoch: number): Promise<number> {
   if (owed === undefined) return 0;
   const { slots } = memory.unit(owed.unit);
   const from = Math.max(owed.from, memory.unit(owed.source).slots.watermark());
-  // The housekeeper looks for it ten times a second.
+  // Wait for the copy to start. The housekeeper checks for one ten times per second.
   await until(() => slots.look(from) !== SlotOutcome.UNWRITTEN || chainsLack(memory) === undefined);
   const beganMs = processMs();
   await until(() => chainsLack(memory) === undefined);

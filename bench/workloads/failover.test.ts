@@ -5,7 +5,7 @@ import type { KnobValue, TrialResult } from '../sweep/trial.ts';
 import { failover } from './failover.ts';
 import { refusalOf, runTiny } from './testing/tiny-trial.ts';
 
-const workload = suite('workload of deaths');
+const workload = suite('failover workload');
 
 async function run(knobs: Readonly<Record<string, KnobValue>>): Promise<TrialResult> {
   const needs = knobs.kill === 'none' ? [] : ['kills'];
@@ -19,7 +19,7 @@ async function run(knobs: Readonly<Record<string, KnobValue>>): Promise<TrialRes
 }
 
 for (const kill of someOf(['sequencer', 'unit', 'client'], 1)) {
-  workload(`kills a ${kill}, and marks the row`, async () => {
+  workload(`kills a ${kill} and marks the kill in the timeline`, async () => {
     const { timeline = [], figures } = await run({ kill });
     const events = timeline.flatMap(({ event }) => (event === undefined ? [] : [event]));
     assert.ok(figures.kills >= 1 && events.length >= 1);
@@ -27,13 +27,13 @@ for (const kill of someOf(['sequencer', 'unit', 'client'], 1)) {
   });
 }
 
-inLongRun(workload)('lets the same moments pass without a death', async () => {
+inLongRun(workload)('runs the same schedule without kills if the victim is none', async () => {
   const { timeline = [], figures } = await run({ kill: 'none', operation: 'transaction' });
   assert.is(figures.kills, 0);
   assert.ok(timeline.every(({ event }) => event === undefined));
 });
 
-workload('refuses in a sentence a death after which no client can go on', () => {
+workload('rejects a kill that the load could not survive', () => {
   assert.match(refusalOf(failover, { kill: 'client', clients: 1 }), /^clients must be two or more/);
   const unit = { kill: 'unit', replicas: 1 };
   assert.match(refusalOf(failover, unit), /^replicas must be two or more/);

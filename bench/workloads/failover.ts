@@ -1,12 +1,12 @@
 /**
- * A load in the middle of which a thread is killed, again and again:
+ * A workload that repeatedly kills a thread during the load:
  *
  *   operations   |||||||||||         ||||||||||||||||||||        |||||||||||||
  *                           ^ killed                    ^ killed
  *                           ·· gap ··                   ·· gap ·
  *
- * Killed is the thread that serves the sequencer, or a storage unit, and nothing else; or that of a client,
- * whose place another one takes. With `none` the same moments pass, and the gaps are those of the machine.
+ * The victim is a thread that hosts only the sequencer or only one storage unit, or a client thread, which
+ * is then replaced. With `none`, the same schedule runs without kills and shows the machine's own gaps.
  */
 
 import { UsageError } from '../../cli/text/option-values.ts';
@@ -34,13 +34,13 @@ const KNOBS: readonly KnobDefinition[] = [
   },
   {
     name: 'kill',
-    what: 'whose thread is killed, again and again; handover: none, and another sequencer takes over',
+    what: 'the thread to kill repeatedly; handover replaces the sequencer without a kill',
     usual: 'sequencer',
     values: VICTIMS,
   },
   {
     name: 'killEveryMs',
-    what: 'milliseconds from one death to the next, or more until the log is whole again',
+    what: 'milliseconds between two kills, or longer if the log has not yet recovered',
     usual: 200,
     values: { min: 10, max: 60_000 },
   },
@@ -50,16 +50,16 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.link,
   {
     ...knob.entries,
-    what: 'entries that the log has at any time, at least',
+    what: 'minimum number of entries that the log retains',
     usual: 0,
     values: { min: 0, max: 10_000_000 },
   },
 ];
 
-/** Gaps are known to this, and to one more interval. */
+/** The resolution of the timeline. A gap is accurate to two intervals. */
 const INTERVAL_MS = 0.1;
 const ROW_MS = 5;
-/** Sequencer and units are alone on their threads, and one more is idle. */
+/** Threads in addition to one per storage unit: one for the sequencer and one that is idle. */
 const ACTOR_THREADS_BESIDE = 2;
 const TRANSACTION = {
   reads: 3,
@@ -80,13 +80,13 @@ export const failover: Workload = {
     checkLogOptions(point, optionsOf(point));
     const victim = wordOf<Victim>(point, 'kill');
     if (victim === 'client' && numberOf(point, 'clients') === 1) {
-      throw new UsageError('clients must be two or more where one is killed: clients=1');
+      throw new UsageError('clients must be two or more if a client is killed: clients=1');
     }
     if (wordOf(point, 'operation') === 'read' && numberOf(point, 'entries') === 0) {
-      throw new UsageError('entries must be one or more where they are read: entries=0');
+      throw new UsageError('entries must be one or more if the operation is read: entries=0');
     }
     if (victim === 'unit' && numberOf(point, 'replicas') === 1) {
-      throw new UsageError('replicas must be two or more where a unit is killed: replicas=1');
+      throw new UsageError('replicas must be two or more if a unit is killed: replicas=1');
     }
   },
   async run(trial, warmUpMs) {
@@ -125,7 +125,7 @@ export const failover: Workload = {
       timeline: timelineOf(measured.ended, deaths),
       times: { ...times, copied: [] },
       notes: [
-        `A gap is the longest time without an operation that ended, known to ${2 * INTERVAL_MS} ms.`,
+        `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`,
       ],
     });
   },
@@ -165,7 +165,7 @@ function taskOf(point: Point, { tango }: BenchLog, client: number): ClientTask {
 
 const OPERATIONS = { append: 'appends', read: 'reads', transaction: 'transactions' } as const;
 
-/** Of all deaths, in milliseconds: how long each part took. */
+/** Returns the duration of each phase for all failures, in milliseconds, and the copy rates. */
 function timesOf(ended: readonly number[], deaths: readonly Death[]) {
   const parts = deaths.map((death, i) => {
     const { atMs, noticedMs, projectedMs, wholeMs, copiedPerSecond } = death;
@@ -194,7 +194,7 @@ function timesOf(ended: readonly number[], deaths: readonly Death[]) {
   };
 }
 
-/** The longest run of intervals in which nothing ended, from that moment to the next one. */
+/** Returns the longest time between `fromMs` and `toMs` in which no operation completed. */
 function gapAfter(
   ended: readonly number[],
   fromMs: number,

@@ -1,4 +1,4 @@
-/** What a thread calls first, when none of the code that it runs is compiled yet. */
+/** Times the first calls of a thread, before V8 has optimized any of their code. */
 
 import { performance } from 'node:perf_hooks';
 import { open } from '../../index.ts';
@@ -7,19 +7,19 @@ import type { TransactionPlace } from './clients/transaction-client.ts';
 import { TENTH_MS } from './measure-load.ts';
 
 export interface FirstCallsTask {
-  /** undefined: a log that the thread opens, as the first lines of a program do. */
+  /** If undefined, the thread opens its own log, as the first lines of a program would. */
   readonly place: TransactionPlace | undefined;
   readonly operation: 'set' | 'transaction';
   readonly keys: number;
-  /** It makes at least so many calls, and goes on for at least so long. */
+  /** The thread makes at least `calls` calls and runs for at least `ms`. */
   readonly calls: number;
   readonly ms: number;
 }
 
 export interface FirstCalls {
-  /** When each of the first calls had ended, since the first one began. */
+  /** The completion time of each of the first `calls` calls, measured from the start of the first. */
   readonly endedMs: Float64Array;
-  /** Calls that ended in each tenth of a second. */
+  /** The number of calls that completed in each tenth of a second. */
   readonly tenths: number[];
 }
 

@@ -1,4 +1,4 @@
-/** The knobs of all workloads, and how a workload reads and checks its own. */
+/** The knobs that several workloads share, and functions to read and validate knobs. */
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 import type { KnobDefinition } from './workload.ts';
@@ -7,21 +7,21 @@ const MIB = 2 ** 20;
 
 export const clients: KnobDefinition = {
   name: 'clients',
-  what: 'threads that make the load',
+  what: 'threads that generate the load',
   usual: 1,
   values: { min: 1, max: 64 },
 };
 
 export const window: KnobDefinition = {
   name: 'window',
-  what: 'operations that each client keeps under way; 1: one after the other',
+  what: 'operations in flight per client',
   usual: 1,
   values: { min: 1, max: 4096 },
 };
 
 export const entryBytes: KnobDefinition = {
   name: 'entryBytes',
-  what: 'payload of an entry',
+  what: 'payload size of an entry',
   usual: 64,
   values: { min: 1, max: MIB },
   isBytes: true,
@@ -29,7 +29,7 @@ export const entryBytes: KnobDefinition = {
 
 export const entries: KnobDefinition = {
   name: 'entries',
-  what: 'entries that are in the log before',
+  what: 'entries in the log before the load starts',
   usual: 100_000,
   values: { min: 1, max: 10_000_000 },
 };
@@ -50,7 +50,7 @@ export const units: KnobDefinition = {
 
 export const link: KnobDefinition = {
   name: 'link',
-  what: 'how clients reach sequencer and storage units',
+  what: 'how clients reach the sequencer and the storage units',
   usual: 'direct',
   values: ['direct', 'mailbox'],
 };
@@ -63,12 +63,12 @@ export const logBytes: KnobDefinition = {
   isBytes: true,
 };
 
-/** `later`: it is on the disk some time after it has ended. */
+/** With `later`, an operation completes first and is flushed to disk afterwards. */
 export type Durability = 'memory' | 'disk' | 'later';
 
 export const durability: KnobDefinition = {
   name: 'durability',
-  what: 'where an operation is once it has ended',
+  what: 'where an operation is stored when it completes',
   usual: 'memory',
   values: ['memory', 'disk'],
 };
@@ -78,38 +78,38 @@ export type Call = (typeof CALLS)[number];
 
 export const call: KnobDefinition = {
   name: 'call',
-  what: 'how an operation tells its end; usual: it blocks if the window is 1, else it has a promise',
+  what: 'the call style; usual: blocking if the window is 1, otherwise a promise',
   usual: 'usual',
   values: CALLS,
 };
 
 export const keys: KnobDefinition = {
   name: 'keys',
-  what: 'keys to choose from',
+  what: 'number of keys',
   usual: 10_000,
   values: { min: 1, max: 10_000_000 },
 };
 
 export const distribution: KnobDefinition = {
   name: 'distribution',
-  what: "how keys are chosen; zipf is YCSB's, of which a few keys get most",
+  what: "how keys are chosen; zipf is YCSB's skewed distribution",
   usual: 'uniform',
   values: ['uniform', 'zipf'],
 };
 
-/** The number that a point has for a knob. */
+/** Returns the value of a numeric knob. */
 export function numberOf({ knobs }: Point, name: string): number {
   const value = knobs[name];
   if (typeof value === 'number') return value;
   throw new UsageError(`${name} must be a number: ${name}=${value}`);
 }
 
-/** The word that a point has for a knob; `W` are the knob's values, which checkKnobs has checked. */
+/** Returns the value of a string knob. `W` is the type of its values, which `checkKnobs` has validated. */
 export function wordOf<W extends string>({ knobs }: Point, name: string): W {
   return knobs[name] as W;
 }
 
-/** Throws a UsageError for the first knob that is missing, unknown or out of its range. */
+/** Throws a UsageError for the first knob that is missing, unknown or out of range. */
 export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);
   for (const name of Object.keys(point.knobs)) {

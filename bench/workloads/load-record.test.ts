@@ -6,7 +6,7 @@ import { emptyTotals, LoadRecord } from './load-record.ts';
 
 const record = suite('load record');
 
-record('holds what an HdrHistogram of the same values holds', () => {
+record('yields the same histogram as an HdrHistogram of the same values', () => {
   const plan = { ms: 1000, intervalMs: 100 };
   const ours = new LoadRecord(plan);
   ours.begin(0);
@@ -15,17 +15,17 @@ record('holds what an HdrHistogram of the same values holds', () => {
   const edges = [0, 1, 2047, 2048, 2049, 4095, 4096, 2 ** 31 - 1, 2 ** 31, 2 ** 32 + 7, 2 ** 41];
   const others = Array.from({ length: 20_000 }, () => Math.floor(2 ** (41 * random())));
   for (const nanoseconds of [...edges, ...others]) {
-    // Milliseconds with a fraction come back to the whole nanosecond, or a hair above it.
+    // The extra 0.1 ns prevents the conversion to milliseconds and back from rounding down.
     ours.add(0, (nanoseconds + 0.1) / 1e6, 1);
     theirs.recordValue(nanoseconds);
   }
   const totals = emptyTotals();
-  // As another thread reads it.
+  // Read the record through its buffer, as another thread would.
   new LoadRecord(plan, ours.buffer).addTo(totals);
   assert.is(hdr.encodeIntoCompressedBase64(totals.latency), hdr.encodeIntoCompressedBase64(theirs));
 });
 
-record('takes what is out of range as the nearest in it', () => {
+record('clamps values that are out of range', () => {
   const ours = new LoadRecord({ ms: 1, intervalMs: 1 });
   ours.begin(0);
   ours.add(5, 4, 1);
@@ -37,7 +37,7 @@ record('takes what is out of range as the nearest in it', () => {
   assert.ok(Math.abs(maxValue / 2 ** 42 - 1) < 0.001, `${maxValue}`);
 });
 
-record('counts operations by the interval in which they ended, and adds up clients', () => {
+record('counts operations in the interval in which they completed, summed over clients', () => {
   const totals = emptyTotals();
   for (const [startMs, ends] of [
     [1000, [1000, 1099, 1250, 1301, 2000]],
@@ -49,10 +49,10 @@ record('counts operations by the interval in which they ended, and adds up clien
     ours.addTo(totals);
   }
   assert.equal(totals.ended, [2, 0, 2]);
-  assert.is(totals.latency.totalCount, 6, 'later ones have a latency, too');
+  assert.is(totals.latency.totalCount, 6, 'late operations still have a latency');
 });
 
-record('counts what a call of many operations does in time, bit by bit', () => {
+record('spreads the operations of a long call over its intervals', () => {
   const ours = new LoadRecord({ ms: 300, intervalMs: 100 });
   ours.begin(1000);
   ours.add(1050, 1200, 15);
@@ -60,10 +60,10 @@ record('counts what a call of many operations does in time, bit by bit', () => {
   const totals = emptyTotals();
   ours.addTo(totals);
   assert.equal(totals.ended, [5, 10, 200]);
-  assert.is(ours.operations, 1015, 'all of them were made');
+  assert.is(ours.operations, 1015, 'all operations are counted');
 });
 
-record('forgets the warm-up', () => {
+record('discards the warm-up', () => {
   const ours = new LoadRecord({ ms: 300, intervalMs: 100 });
   ours.begin(0);
   ours.addPlanned(0, 1, 2, 1);

@@ -1,38 +1,38 @@
 /**
- * What one client has done, in shared memory, so that it outlives the client's thread:
+ * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | latency: a count for each range of values | service: the same | operations ended in each interval |
+ *   | latency: one count per bucket | service time: the same | completed operations per interval |
  *
- * The ranges are those of an HdrHistogram with three significant digits, and become one without a loss.
- * Recording costs about 5 ns, a look at the clock 40 to 100 ns (Node 20); recordValue of hdr-histogram-js,
- * which is not used for that reason, 170 ns.
+ * The buckets match an HdrHistogram with three significant digits, so the conversion is lossless. Recording
+ * costs about 5 ns, and reading the clock 40 to 100 ns (Node 20). `recordValue` of hdr-histogram-js is not
+ * used because it costs 170 ns.
  */
 import { createRequire } from 'node:module';
 import type { Histogram } from 'hdr-histogram-js';
 
-/** Values below it have a count of their own; from there on each doubling has half as many ranges. */
+/** Each value below this has its own bucket. Above it, each power of two has half this many buckets. */
 const EXACT = 2048;
 const HALF_BITS = 10;
 const HALF = 1 << HALF_BITS;
-/** More than an hour, in nanoseconds. */
+/** Enough bits for more than an hour in nanoseconds. */
 const VALUE_BITS = 42;
 const HIGHEST = 2 ** VALUE_BITS - 1;
 const CELLS = (VALUE_BITS - HALF_BITS + 1) * HALF;
-/** Bits that do not fit an integer of 32 are cut off, and the rest is looked at. */
+/** A value that exceeds 31 bits is bucketed by its high bits, after this many low bits are dropped. */
 const LOW_BITS = 21;
 const LOW = 2 ** LOW_BITS;
 const INTEGER_LIMIT = 2 ** 31;
 const NANOSECONDS_PER_MS = 1e6;
 
 export interface RecordPlan {
-  /** Of the load. */
+  /** The duration of the load. */
   readonly ms: number;
-  /** Of an interval. */
+  /** The duration of an interval in which completed operations are counted. */
   readonly intervalMs: number;
 }
 
 export class LoadRecord {
-  /** Give it to the constructor in another thread. */
+  /** Pass this buffer to the constructor in another thread to share the record. */
   readonly buffer: SharedArrayBuffer;
   readonly #latency: Float64Array;
   readonly #service: Float64Array;
@@ -42,7 +42,7 @@ export class LoadRecord {
   #operations = 0;
 
   constructor({ ms, intervalMs }: RecordPlan, buffer?: SharedArrayBuffer) {
-    // Without the rounding error of 0.3 s in tenths.
+    // The epsilon prevents a rounding error from adding an interval, as with 0.3 s in tenths.
     const intervals = Math.ceil(ms / intervalMs - 1e-6);
     const bytes = (2 * CELLS + intervals) * Float64Array.BYTES_PER_ELEMENT;
     this.buffer = buffer ?? new SharedArrayBuffer(bytes);
@@ -53,32 +53,34 @@ export class LoadRecord {
     this.#intervalMs = intervalMs;
   }
 
-  /** Since the beginning, of this thread's calls. */
+  /** The number of operations that this instance has recorded since `begin()`. */
   get operations(): number {
     return this.#operations;
   }
 
-  /** Forgets everything. The load begins at `startMs`, on the clock of the calling thread. */
+  /** Clears the record. The load starts at `startMs` on the calling thread's clock. */
   begin(startMs: number): void {
     for (const cells of [this.#latency, this.#service, this.#ended]) cells.fill(0);
     this.#startMs = startMs;
     this.#operations = 0;
   }
 
-  /** A call of that many operations has ended, which was begun when it was planned. */
+  /** Records an unpaced call that performed `operations` operations. */
   add(beganMs: number, endedMs: number, operations: number): void {
     this.#latency[cellOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
     this.#count(beganMs, endedMs, operations);
   }
 
-  /** The same of a call that was planned for `plannedMs`. */
+  /** Records a paced call that was scheduled for `plannedMs`. */
   addPlanned(plannedMs: number, beganMs: number, endedMs: number, operations: number): void {
     this.#service[cellOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
     this.#latency[cellOf((endedMs - plannedMs) * NANOSECONDS_PER_MS)]++;
     this.#count(beganMs, endedMs, operations);
   }
 
-  /** What ends after the last interval has a latency, and is not part of the rate. */
+  /**
+   * Counts completed operations. Those that complete after the last interval do not count towards the rate.
+   */
   #count(beganMs: number, endedMs: number, operations: number): void {
     this.#operations += operations;
     if (operations > 1) return this.#spread(beganMs, endedMs, operations);
@@ -86,7 +88,10 @@ export class LoadRecord {
     if (interval < this.#ended.length) this.#ended[interval] += operations;
   }
 
-  /** Operations of one call end at equal distances: a long call counts as far as it got in time. */
+  /**
+   * Spreads the operations of one call evenly over its duration, so that a call that overruns counts in
+   * part.
+   */
   #spread(beganMs: number, endedMs: number, operations: number): void {
     const fromMs = beganMs - this.#startMs;
     const toMs = endedMs - this.#startMs;
@@ -101,7 +106,7 @@ export class LoadRecord {
     }
   }
 
-  /** Adds all of it to histograms and intervals of all clients. */
+  /** Adds this record to the totals of all clients. */
   addTo(all: LoadTotals): void {
     addCells(this.#latency, all.latency);
     addCells(this.#service, all.service);
@@ -112,10 +117,10 @@ export class LoadRecord {
 }
 
 export interface LoadTotals {
-  /** Nanoseconds. */
+  /** Both histograms are in nanoseconds. */
   readonly latency: Histogram;
   readonly service: Histogram;
-  /** By interval. */
+  /** The number of completed operations in each interval. */
   readonly ended: number[];
 }
 
@@ -124,7 +129,7 @@ export function emptyTotals(): LoadTotals {
 }
 
 function emptyHistogram(): Histogram {
-  // Client threads only record, and start sooner without it.
+  // Loaded lazily, because client threads only record and start faster without this package.
   const hdr: typeof import('hdr-histogram-js') = createRequire(import.meta.url)('hdr-histogram-js');
   return hdr.build({
     bitBucketSize: 64,

@@ -6,7 +6,7 @@ import { ThreadTime } from './thread-time.ts';
 
 const load = suite('load');
 
-/** A clock that goes on while a call works or waits. */
+/** A fake clock that advances only when a call works or waits. */
 class FakeTime implements LoadTime {
   ms = 0;
   turns = 0;
@@ -26,7 +26,7 @@ class FakeTime implements LoadTime {
 
 type Row = readonly [fromMs: number, beganMs: number, endedMs: number];
 
-/** Keeps the times as they are told. */
+/** Returns a fake record that stores the times passed to it. */
 function recorder(): { rows: Row[]; record: LoadRecord } {
   const rows: Row[] = [];
   const record = {
@@ -36,7 +36,7 @@ function recorder(): { rows: Row[]; record: LoadRecord } {
   return { rows, record: record as unknown as LoadRecord };
 }
 
-/** Call number i takes costs[i] ms, the last one of them from there on. */
+/** Returns a client whose call i takes `costs[i]` ms. The last cost applies to all later calls. */
 function blockingClient(time: FakeTime, costs: readonly number[]): LoadClient {
   let calls = 0;
   return {
@@ -47,7 +47,7 @@ function blockingClient(time: FakeTime, costs: readonly number[]): LoadClient {
   };
 }
 
-/** Calls that the test ends. */
+/** A store whose calls stay pending until the test completes them. */
 class StandingStore {
   readonly waiting: (() => void)[] = [];
   most = 0;
@@ -67,7 +67,7 @@ async function microtasks(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-load('begins a call when the one before has ended, until the time is over', async () => {
+load('starts each call when the previous one completes, until the time is up', async () => {
   const time = new FakeTime();
   const { rows, record } = recorder();
   await runLoad(blockingClient(time, [30]), { endMs: 100, window: 1 }, record, time);
@@ -77,12 +77,12 @@ load('begins a call when the one before has ended, until the time is over', asyn
     [60, 60, 90],
     [90, 90, 120],
   ]);
-  assert.ok(time.turns > 1, 'the event loop turns meanwhile');
+  assert.ok(time.turns > 1, 'the load yields to the event loop');
 });
 
 for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
-  const how = pace === undefined ? 'as fast as it goes' : 'by the clock';
-  load(`goes on as if nothing had been left out, ${how}`, async () => {
+  const how = pace === undefined ? 'unpaced' : 'paced';
+  load(`does not count excluded time, ${how}`, async () => {
     let ms = 0;
     const time = new ThreadTime(() => ms);
     const { rows, record } = recorder();
@@ -105,7 +105,7 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
   });
 }
 
-load('counts latency from the plan, and skips nothing after a standstill', async () => {
+load('measures latency from the scheduled start, and skips no call after a stall', async () => {
   const time = new FakeTime();
   const { rows, record } = recorder();
   const pace = { firstMs: 0, everyMs: 10 };
@@ -122,7 +122,7 @@ load('counts latency from the plan, and skips nothing after a standstill', async
   ]);
 });
 
-load('ends in time when it has fallen behind', async () => {
+load('stops on time when it has fallen behind', async () => {
   const time = new FakeTime();
   const { rows, record } = recorder();
   const pace = { firstMs: 0, everyMs: 10 };
@@ -132,8 +132,8 @@ load('ends in time when it has fallen behind', async () => {
 });
 
 for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
-  const how = pace === undefined ? 'as fast as it goes' : 'by the clock';
-  load(`has as many calls under way as the window allows, ${how}`, async () => {
+  const how = pace === undefined ? 'unpaced' : 'paced';
+  load(`has as many calls in flight as the window allows, ${how}`, async () => {
     const time = new FakeTime();
     const { rows, record } = recorder();
     const store = new StandingStore();
@@ -142,18 +142,18 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
     assert.is(store.underWay, 4);
     store.waiting.shift()?.();
     await microtasks();
-    assert.is(store.underWay, 4, 'the next one begins');
+    assert.is(store.underWay, 4, 'the next call starts');
     time.ms = 100;
     for (const end of store.waiting.splice(0)) end();
     await ended;
     assert.equal([store.most, store.underWay, rows.length], [4, 0, 5]);
-    // The fifth one was planned for 4 ms at the latest, and began when there was room.
+    // The fifth call was scheduled for 4 ms, and started when the window had space.
     if (pace !== undefined) assert.equal(rows[4][0], 4);
   });
 
-  load(`rejects as the call that fails, ${how}`, async () => {
+  load(`rejects with the error of a failed call, ${how}`, async () => {
     const call = async (): Promise<void> => {
-      throw new Error('the store has gone');
+      throw new Error('the store failed');
     };
     const client: LoadClient = { call, async [Symbol.asyncDispose]() {} };
     const plan = { endMs: 100, window: 2, pace };
@@ -161,12 +161,12 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
       await runLoad(client, plan, recorder().record, new FakeTime());
       assert.unreachable('it rejects');
     } catch (error) {
-      assert.is((error as Error).message, 'the store has gone');
+      assert.is((error as Error).message, 'the store failed');
     }
   });
 }
 
-load('has clients take turns at equal distances', () => {
+load('interleaves the clients at equal intervals', () => {
   const share = { perSecond: 1000, clients: 2 };
   assert.equal(paceOf({ ...share, client: 0 }, 50), { firstMs: 50, everyMs: 2 });
   assert.equal(paceOf({ ...share, client: 1 }, 50), { firstMs: 51, everyMs: 2 });

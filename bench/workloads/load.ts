@@ -1,63 +1,63 @@
 /**
- * The load that one client makes, in either of two ways:
+ * Generates the load of one client, in one of two modes:
  *
- *   as fast as it goes   `window` calls under way: each one that ends begins the next
- *   by the clock         calls are planned at equal distances, and begin then, or as soon as fewer than
- *                        `window` are under way. None is skipped. Latency counts from the plan, and
- *                        so includes the wait for calls before.
+ *   unpaced   `window` calls are in flight, and each completed call starts the next one.
+ *   paced     Calls are scheduled at equal intervals. A call starts on schedule, or as soon as fewer than
+ *             `window` calls are in flight, and is never skipped. Latency is measured from the scheduled
+ *             start, so it includes the wait for earlier calls.
  */
 import type { LoadRecord } from './load-record.ts';
 
-/** What one thread does on and on. At least one of the two calls is there. */
+/** The operation that one thread repeats. At least one of `callSync` and `call` is present. */
 export interface LoadClient extends AsyncDisposable {
-  /** Blocks until it has taken effect. Used where there is only one call at a time. */
+  /** Blocks until the operation has taken effect. Used if the window is 1. */
   readonly callSync?: (() => void) | undefined;
   readonly call?: (() => Promise<unknown>) | undefined;
-  /** That one call makes; default 1. */
+  /** The number of operations that one call performs. Defaults to 1. */
   readonly operationsPerCall?: number;
-  /** Further figures since it was last asked, to be added to those of other clients. */
+  /** Returns and resets the client's own counters, which are summed over all clients. */
   takeCounts?(): Counts;
 }
 
 export type Counts = Readonly<Record<string, number>>;
 
-/** All times are of the clock of `time`. */
+/** All times are on the clock of the load's `LoadTime`. */
 export interface LoadPlan {
   readonly endMs: number;
   readonly window: number;
-  /** Absent: as fast as it goes. */
+  /** If absent, the client runs at full speed. */
   readonly pace?: Pace | undefined;
 }
 
 export interface Pace {
-  /** When the first call is planned. */
+  /** The scheduled time of the first call. */
   readonly firstMs: number;
-  /** From one call to the next. */
+  /** The interval between two calls. */
   readonly everyMs: number;
 }
 
-/** One client's part of operations that are planned at equal distances for all of them. */
+/** One client's share of a target rate, whose operations are evenly spaced over all clients. */
 export interface RateShare {
-  /** Of all clients together. */
+  /** The target rate of all clients together. */
   readonly perSecond: number;
   readonly clients: number;
-  /** From 0. */
+  /** The index of this client, starting at 0. */
   readonly client: number;
 }
 
-/** The clock, and how to wait for it. */
+/** The clock of a load, and ways to wait on it. */
 export interface LoadTime {
   now(): number;
-  /** Lets the event loop do what is due. */
+  /** Yields to the event loop. */
   turn(): Promise<void>;
-  /** Resolves at `untilMs`, not before. `blocks`: nothing is under way, so the thread may rest. */
+  /** Resolves at `untilMs` or later. If `blocks` is true, nothing is in flight and the thread may sleep. */
   wait(untilMs: number, blocks: boolean): Promise<void>;
 }
 
-/** Between blocking calls the event loop gets a turn this often: views are kept up to date there. */
+/** A loop of blocking calls yields to the event loop this often, so that views can catch up. */
 const TURN_MS = 20;
 
-/** Resolves once the last call has ended; rejects as the first one that fails. */
+/** Resolves when the last call has completed. Rejects with the first error of a call. */
 export function runLoad(
   client: LoadClient,
   plan: LoadPlan,
@@ -72,18 +72,18 @@ export function runLoad(
       ? blockAgainAndAgain(callSync, plan, load)
       : blockByTheClock(callSync, plan, plan.pace, load);
   }
-  if (call === undefined) throw new Error(`a client has no call for window=${plan.window}`);
+  if (call === undefined) throw new Error(`the client has no async call: window=${plan.window}`);
   return plan.pace === undefined
     ? callAgainAndAgain(call, plan, load)
     : callByTheClock(call, plan, plan.pace, load);
 }
 
-/** Whether calls that block are made: the fastest way where the next one waits for the last one anyway. */
+/** Returns true if the load uses blocking calls, which are fastest when only one call is in flight. */
 export function isBlocking({ callSync }: LoadClient, window: number): boolean {
   return window === 1 && callSync !== undefined;
 }
 
-/** The calls of all clients take turns, at equal distances. */
+/** Returns a client's schedule. The calls of all clients are interleaved at equal intervals. */
 export function paceOf(share: RateShare, beginMs: number, operationsPerCall = 1): Pace {
   const distanceMs = (1000 * operationsPerCall) / share.perSecond;
   return { firstMs: beginMs + share.client * distanceMs, everyMs: share.clients * distanceMs };
@@ -104,7 +104,7 @@ async function blockAgainAndAgain(
     const turnMs = Math.min(beganMs + TURN_MS, endMs);
     while (beganMs < turnMs) {
       callSync();
-      // One look at the clock a call: the end of one is the beginning of the next.
+      // Read the clock once per call: the end of one call is the start of the next.
       const endedMs = time.now();
       record.add(beganMs, endedMs, operations);
       beganMs = endedMs;
@@ -192,7 +192,7 @@ class CallsUnderWay {
     });
   }
 
-  /** Resolves once fewer than `limit` are under way; rejects as the first one that failed. */
+  /** Resolves when fewer than `limit` calls are in flight. Rejects with the first error of a call. */
   async below(limit: number): Promise<void> {
     while (this.#count >= limit) {
       await new Promise<void>((resolve) => {

@@ -11,13 +11,13 @@ import { pointOf } from './workload.ts';
 
 const workloads = suite('workloads of the log');
 
-workloads('appends more than the log holds, since it is trimmed behind', async () => {
+workloads('appends more than the log holds by trimming it', async () => {
   const knobs = { clients: 2, entryBytes: 16_384, logBytes: 2 ** 20, streams: 2 };
   const { notes } = await runTiny(append, knobs);
   assert.match(notes[0], /appendSync/);
 });
 
-workloads('appends by the clock, with several under way', async () => {
+workloads('appends at a target rate with several calls in flight', async () => {
   const { notes, figures, seconds } = await runTiny(
     append,
     { window: 8, link: 'mailbox' },
@@ -27,21 +27,18 @@ workloads('appends by the clock, with several under way', async () => {
   assert.ok(figures.count <= 200 * seconds, 'no more than planned');
 });
 
-inLongRun(workloads)(
-  'appends with callbacks, and with a promise where it could block',
-  async () => {
-    const called = await runTiny(append, { window: 8, call: 'callback', actorThreads: 2 });
-    assert.match(called.notes[0], /appends that call back/);
-    const awaited = await runTiny(append, { call: 'promise' });
-    assert.is(awaited.notes[0], 'Measured: append.');
-  },
-);
+inLongRun(workloads)('appends with callbacks, and with promises at a window of 1', async () => {
+  const called = await runTiny(append, { window: 8, call: 'callback', actorThreads: 2 });
+  assert.match(called.notes[0], /appends with callbacks/);
+  const awaited = await runTiny(append, { call: 'promise' });
+  assert.is(awaited.notes[0], 'Measured: append.');
+});
 
-inLongRun(workloads)('appends to a log on the disk', async () => {
+inLongRun(workloads)('appends to an on-disk log', async () => {
   await runTiny(append, { durability: 'disk', logBytes: 2 ** 22, window: 4 });
 });
 
-workloads('reads what was written before', async () => {
+workloads('reads the entries that were appended first', async () => {
   await runTiny(read, { entries: 1000, replicas: 1 });
 });
 
@@ -49,7 +46,7 @@ workloads('fills holes on both links, while another client trims', async () => {
   for (const link of someOf(['direct', 'mailbox'], 1)) await runTiny(fill, { clients: 2, link });
 });
 
-workloads('leaves the time out in which holes are made', async () => {
+workloads('excludes the time spent creating holes', async () => {
   await using tango = await open({ holeFillMs: 3_600_000 });
   const { handle, log } = tango;
   let leftOut = 0;
@@ -69,7 +66,7 @@ workloads('leaves the time out in which holes are made', async () => {
 workloads('plays streams, and counts their entries', async () => {
   for (const by of someOf(['playSync', 'readnextSync', 'scan'], 1)) {
     const knobs = { entries: 1001, streams: 4, clients: 2, by };
-    // There are more entries than playbacks, once one of these has ended in time.
+    // Once a playback has completed in time, more entries than playbacks are counted.
     await forLongEnough(
       0.1,
       (seconds) => runTiny(playback, knobs, { seconds }),
@@ -78,7 +75,7 @@ workloads('plays streams, and counts their entries', async () => {
   }
 });
 
-workloads('rejects as the client that fails, and leaves none of them behind', async () => {
+workloads('rejects with the error of a failed client, and stops the other clients', async () => {
   await using tango = await open({ logBytes: 2 ** 20 });
   const { handle } = tango;
   const task = {
@@ -96,11 +93,14 @@ workloads('rejects as the client that fails, and leaves none of them behind', as
     await measureLoad({ trial, tasks: [good, task], window: 1, warmUpMs: 60_000 });
     assert.unreachable('the stream has no entry');
   } catch (error) {
-    assert.match((error as Error).message, /^all of the stream is played: entries=1, played=0/);
+    assert.match(
+      (error as Error).message,
+      /^the stream was not played completely: entries=1, played=0/,
+    );
   }
 });
 
-workloads('refuses in a sentence what no log can be opened with', () => {
+workloads('rejects invalid log options with a one-line message', () => {
   const refused = /^units must be a multiple of replicas: units=3, replicas=2$/;
   for (const workload of [append, read, fill, playback]) {
     assert.match(refusalOf(workload, { units: 3 }), refused);
@@ -110,7 +110,7 @@ workloads('refuses in a sentence what no log can be opened with', () => {
   assert.match(refusalOf(append, { keys: 1 }), /^append has no knob keys$/);
   assert.match(
     refusalOf(append, { entryBytes: 2 ** 20, logBytes: 2 ** 20 }),
-    /^append has no such/,
+    /^append cannot open such a log/,
   );
   assert.match(refusalOf(read, { entries: 1e7, entryBytes: 4096 }), /^the entries must fit a log/);
   assert.match(refusalOf(playback, { entries: 3 }), /^there must be an entry for each stream/);

@@ -1,4 +1,4 @@
-/** Workloads on the log itself: appends, reads, fills, and streams that are played. */
+/** Workloads on the log itself: appends, reads, fills and stream playback. */
 
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
@@ -26,22 +26,22 @@ const streamsOfEntry: KnobDefinition = {
 
 const interleavedStreams: KnobDefinition = {
   name: 'streams',
-  what: 'streams whose entries take turns in the log',
+  what: 'streams whose entries are interleaved in the log',
   usual: 16,
   values: { min: 1, max: 1024 },
 };
 
-/** As the paper's clients have units on their own machines, or apart from them. */
+/** Corresponds to the paper's choice of running storage units on the clients' machines or separately. */
 const actorThreads: KnobDefinition = {
   name: 'actorThreads',
-  what: 'threads that serve the sequencer and the storage units; 0: as many as usual',
+  what: 'threads that host the sequencer and the storage units; 0 selects the default',
   usual: 0,
   values: { min: 0, max: 64 },
 };
 
 const playedBy: KnobDefinition = {
   name: 'by',
-  what: 'how it is played; scan: all entries of the log in order, whatever their streams',
+  what: 'the call that plays the stream; scan reads all entries of the log in order',
   usual: 'playSync',
   values: PLAYED_BY,
 };
@@ -61,13 +61,14 @@ const APPEND_KNOBS = [
 ];
 
 /**
- * The clients trim the log behind, 4 MiB of a storage unit at a time, within one of their appends. Medians of
- * 200 trims on two cores: entries of 64 B, 0.8 ms once in 37,000 appends, 2 % of the time; of 4 KiB, 0.2 ms
- * once in 1,000 appends, 13 % of the time, and the p99.9 shows it.
+ * The clients trim the log as they go, 4 MiB per storage unit at a time, within the time of an append. On
+ * two cores, the median of 200 trims is as follows. With entries of 64 B, a trim takes 0.8 ms once per
+ * 37,000 appends, or 2 % of the time. With 4 KiB, it takes 0.2 ms once per 1,000 appends, or 13 % of the
+ * time, which is visible in the p99.9.
  */
 export const append: Workload = {
   name: 'append',
-  summary: 'append entries to a log that is trimmed behind',
+  summary: 'append entries to a log that is trimmed continuously',
   knobs: APPEND_KNOBS,
   check(point) {
     knob.checkKnobs(point, APPEND_KNOBS);
@@ -93,7 +94,7 @@ export const append: Workload = {
     const notes = [measured.blocked ? 'Measured: appendSync, which blocks.' : 'Measured: append.'];
     if (callsBack) {
       const count = CALLED_BACK_AT_ONCE.toLocaleString('en-US');
-      notes[0] = `Measured: appends that call back. The latency is that of ${count} of them.`;
+      notes[0] = `Measured: appends with callbacks. The latency is for a batch of ${count} appends.`;
     }
     if (full > 0) notes.push(`The log was full ${full} times, and appends waited for the trim.`);
     return resultOf(trial, measured, { operations: 'appends', notes });
@@ -136,12 +137,12 @@ export const read: Workload = {
 };
 
 const FILL_KNOBS = [knob.clients, knob.replicas, knob.units, knob.link];
-/** The filler leaves them to the clients. */
+/** A fill delay so long that the log leaves all holes to the clients. */
 const NO_FILLING_MS = 3_600_000;
 
 export const fill: Workload = {
   name: 'fill',
-  summary: 'fill holes: positions whose writer has taken the token and written nothing',
+  summary: 'fill holes: positions whose token was granted but that were never written',
   knobs: FILL_KNOBS,
   check(point) {
     knob.checkKnobs(point, FILL_KNOBS);
@@ -155,7 +156,7 @@ export const fill: Workload = {
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
     const holes = HOLES_AT_ONCE.toLocaleString('en-US');
     const notes = [
-      `Measured: fillSync. A client makes ${holes} holes at a time, and its clock stands still meanwhile.`,
+      `Measured: fillSync. A client creates ${holes} holes at a time, which is not included in the times.`,
     ];
     return resultOf(trial, measured, { operations: 'fills', notes });
   },
@@ -174,7 +175,7 @@ const PLAYBACK_KNOBS = [
 
 export const playback: Workload = {
   name: 'playback',
-  summary: 'play one of several streams from its beginning; entries are counted',
+  summary: 'play one of several streams from its start; the rate counts entries',
   knobs: PLAYBACK_KNOBS,
   check(point) {
     knob.checkKnobs(point, PLAYBACK_KNOBS);
@@ -203,14 +204,14 @@ export const playback: Workload = {
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
     const calls = by === 'scan' ? 'entries()' : `syncSync and ${by}`;
     const notes = [
-      `The rate is of entries, the latency that of a whole ${by === 'scan' ? 'log' : 'stream'}. ` +
-        `Measured: ${calls}. What is played when the time ends counts up to there.`,
+      `The rate counts entries, and the latency is for a whole ${by === 'scan' ? 'log' : 'stream'}. ` +
+        `Measured: ${calls}. A playback that overruns the trial counts in part.`,
     ];
     return resultOf(trial, measured, { operations: 'entries', notes });
   },
 };
 
-/** Of a union, without the keys. */
+/** Like `Omit`, but applied to each member of a union. */
 type Without<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never;
 
 function tasksOf(
@@ -227,7 +228,10 @@ function tasksOf(
   }));
 }
 
-/** Entry number i belongs to `streams[i % streams.length]`. Returns the tail. Blocks. */
+/**
+ * Appends the point's entries and returns the tail. Entry i belongs to `streams[i % streams.length]`.
+ * Blocks.
+ */
 function appendEntries(bench: BenchLog, point: Point, streams: readonly number[]): number {
   const payload = new Uint8Array(numberOf(point, 'entryBytes')).fill(1);
   appendAll(bench, {

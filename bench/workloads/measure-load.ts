@@ -1,4 +1,4 @@
-/** One trial of any workload: starts the clients, warms them up, measures them, and ends them. */
+/** Runs the load of one trial: starts the clients, warms them up, measures them and closes them. */
 import { processMs } from '../../cli/run/silences.ts';
 import type { Trial } from '../sweep/trial.ts';
 import type { LoadOrder } from './client-orders.ts';
@@ -7,38 +7,39 @@ import { ClientThreads } from './client-threads.ts';
 import { emptyTotals, type LoadTotals } from './load-record.ts';
 
 /**
- * The median time of a call falls to a tenth, and then stays, within the first 10,000 to 20,000 calls of
- * a thread (appendSync, setSync, transactSync on a log in memory): by then the code is compiled. A quiet
- * machine gets there in the first round. Slow stores may not within ten, 3 s; they wait for no code.
+ * The median time of a call falls to a tenth within a thread's first 10,000 to 20,000 calls and is stable
+ * afterwards, because V8 has then optimized the code (appendSync, setSync and transactSync in memory). An
+ * idle machine gets there in the first round. A slow store may not get there in ten rounds, or 3 s, but its
+ * speed does not depend on optimization.
  */
 const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
-/** Of a load by the clock after the warm-up at full speed: what that has left behind is done by then. */
+/** A short paced load follows the full-speed warm-up, so that leftover background work can finish. */
 const SETTLE_MS = 100;
-/** Until every thread has its order. */
+/** The lead time for every thread to receive its order. */
 const START_MS = 5;
 export const TENTH_MS = 100;
 
 export interface LoadSetup {
   readonly trial: Trial;
-  /** One for each client. The first one is ready before the second one starts. */
+  /** One task per client. Each client is ready before the next one starts. */
   readonly tasks: readonly ClientTask[];
-  /** That share the rate; default: as many as there are tasks. */
+  /** The number of clients that share the target rate. Defaults to the number of tasks. */
   readonly clients?: number;
   readonly window: number;
-  /** Default: until the code is compiled. */
+  /** The duration of the warm-up. By default, it lasts until the code is optimized. */
   readonly warmUpMs?: number | undefined;
-  /** In which operations are counted; default: a tenth of a second. */
+  /** The interval in which operations are counted. Defaults to a tenth of a second. */
   readonly intervalMs?: number;
-  /** Between the warm-up and the load. */
+  /** Runs between the warm-up and the load. */
   readonly prepare?: (threads: ClientThreads) => Promise<void>;
-  /** Runs beside the load, which begins at `startMs` of the clock of the process. */
+  /** Runs concurrently with the load, which starts at `startMs` on the process's clock. */
   readonly meanwhile?: (threads: ClientThreads, startMs: number) => Promise<void>;
 }
 
 export interface Measured extends LoadTotals {
-  /** The sums of what the clients have counted. */
+  /** The counters of the clients, summed by name. */
   readonly counts: Readonly<Record<string, number>>;
-  /** The calls were such that block. */
+  /** True if all clients made blocking calls. */
   readonly blocked: boolean;
 }
 

@@ -7,7 +7,7 @@ import { refusalOf, runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('workload of objects');
 
-/** BEFORE anything looks for it. */
+/** Hide both servers BEFORE anything searches for them, because the searches are memoized. */
 process.env.TANGOLOG_ZOOKEEPER = '/no-such-folder';
 process.env.TANGOLOG_REDIS = '/no-such-program';
 
@@ -20,10 +20,10 @@ const STORES = [
 ] as const;
 
 for (const [store, isInstalled] of someOf(STORES, 2)) {
-  workload(`${store}: reads and writes, or says how to install it`, async () => {
+  workload(`${store}: reads and writes, or explains how to install the store`, async () => {
     if (!isInstalled) {
       const refusal = refusalOf(objects, { store });
-      assert.is(refusal, `${store} is not installed: npm ci --prefix bench/peers installs it`);
+      assert.is(refusal, `${store} is not installed: run npm ci --prefix bench/peers`);
       return;
     }
     for (const object of someOf(['map', 'register'], 1)) {
@@ -33,7 +33,7 @@ for (const [store, isInstalled] of someOf(STORES, 2)) {
   });
 }
 
-workload('reads while another client writes by the clock, several at a time', async () => {
+workload('reads in bursts while another client writes at a target rate', async () => {
   const knobs = { writeRatio: 0, burst: 10, call: 'promise', writesPerSecond: 1000, keys: 100 };
   const { figures } = await runTiny(objects, knobs, { needs: ['writes_per_s'] });
   assert.ok(figures.writes_per_s > 0 && figures.writes_per_s <= 1100, `${figures.writes_per_s}`);
@@ -41,14 +41,14 @@ workload('reads while another client writes by the clock, several at a time', as
   assert.ok(taken.figures.taken_per_s >= 0);
 });
 
-workload('refuses in a sentence what a store cannot do', () => {
+workload('rejects points that a store does not support', () => {
   assert.match(
     refusalOf(objects, { store: 'zookeeper' }),
-    /^zookeeper cannot be started, as there is no/,
+    /^zookeeper cannot be started: there is no/,
   );
   assert.is(
     refusalOf(objects, { store: 'redis' }),
-    'redis cannot be started, as TANGOLOG_REDIS=/no-such-program is no redis-server',
+    'redis cannot be started: TANGOLOG_REDIS=/no-such-program is not a redis-server',
   );
   const disk = { store: 'postMessage', durability: 'disk' };
   assert.is(refusalOf(objects, disk), 'postMessage is measured in memory only: durability=disk');

@@ -1,4 +1,4 @@
-/** The workload of one object that all clients read and write, in tangolog or in another store. */
+/** A workload in which all clients read and write one object, in tangolog or in another store. */
 
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
@@ -26,7 +26,7 @@ export const STORES = [
 ] satisfies Store[];
 
 const DURABILITIES: readonly Durability[] = ['memory', 'disk', 'later'];
-/** Of the client that only writes, if nothing else is asked for. */
+/** The default warm-up of the additional writer. */
 const WRITER_WARM_UP_MS = 300;
 
 const KNOBS: readonly KnobDefinition[] = [
@@ -35,7 +35,7 @@ const KNOBS: readonly KnobDefinition[] = [
   kindKnob,
   {
     name: 'writeRatio',
-    what: 'share of the operations that change something',
+    what: 'fraction of the operations that are writes',
     usual: 0.5,
     values: { min: 0, max: 1 },
     isFraction: true,
@@ -43,59 +43,58 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.keys,
   knob.distribution,
   knob.link,
-  { name: 'store', what: 'where the object is', usual: 'tangolog', values: STORES },
+  { name: 'store', what: 'the store that holds the object', usual: 'tangolog', values: STORES },
   {
     ...knob.durability,
-    what: `${knob.durability.what}; later: on the disk some time after that`,
+    what: `${knob.durability.what}; later: flushed to disk afterwards`,
     values: DURABILITIES,
   },
   knob.call,
   {
     name: 'burst',
-    what: 'operations that a client makes in one go, the writes first; those with a promise at once',
+    what: 'operations per call, writes first; with promises they run concurrently',
     usual: 1,
     values: { min: 1, max: 10_000 },
   },
   {
     name: 'writesPerSecond',
-    what: 'writes of one more client, which does nothing else, begun by the clock; 0: there is none',
+    what: 'target rate of an additional client that only writes; 0 disables it',
     usual: 0,
     values: { min: 0, max: 1e9 },
   },
 ];
 
-/** What an operation that has ended survives: figures of stores that differ in it are no match. */
+/** Notes on what a completed operation survives. Results are comparable only if the stores agree in this. */
 const SURVIVES: Readonly<Record<Store, Partial<Record<Durability, string>>>> = {
   tangolog: {
-    memory: 'tangolog: two replicas in memory, which survive threads and not the process.',
-    disk: 'tangolog: two replicas in memory, and on the disk before an operation ends.',
-    later: 'tangolog: two replicas in memory, and on the disk some time after an operation ends.',
+    memory: 'tangolog: two replicas in memory; survives a thread crash but not a process crash.',
+    disk: 'tangolog: two replicas in memory; durable before an operation completes.',
+    later: 'tangolog: two replicas in memory; flushed to disk after an operation completes.',
   },
   lmdb: {
-    memory: 'lmdb: a file in memory, never synced, which survives the process and not the machine.',
-    disk: 'lmdb: on the disk before an operation ends.',
+    memory: 'lmdb: an unsynced file in memory; survives a process crash but not a reboot.',
+    disk: 'lmdb: durable before an operation completes.',
   },
   sqlite: {
-    memory:
-      'SQLite: a file in memory, never synced, which survives the process and not the machine.',
-    disk: 'SQLite: on the disk before an operation ends (synchronous=FULL).',
+    memory: 'SQLite: an unsynced file in memory; survives a process crash but not a reboot.',
+    disk: 'SQLite: durable before an operation completes (synchronous=FULL).',
   },
   level: {
-    memory: 'level: files in memory, never synced, which survive the process and not the machine.',
-    disk: 'level: on the disk before an operation ends (sync).',
+    memory: 'level: unsynced files in memory; survives a process crash but not a reboot.',
+    disk: 'level: durable before an operation completes (sync).',
   },
-  postMessage: { memory: 'postMessage: the Map of a thread, which survives nothing.' },
+  postMessage: { memory: 'postMessage: a Map in one thread; survives no crash.' },
   redis: {
-    memory: 'redis: the memory of one server, which survives the threads and not the server.',
-    disk: 'redis: on the disk before an operation ends (appendfsync=always).',
+    memory: "redis: one server's memory; survives a client crash but not a server crash.",
+    disk: 'redis: durable before an operation completes (appendfsync=always).',
   },
   zookeeper: {
-    memory: 'ZooKeeper: one server without replicas, a folder in memory, never synced.',
+    memory: 'ZooKeeper: one unreplicated server with an unsynced folder in memory.',
   },
 };
 
 const OF_KEYS = ['map', 'set', 'counter', 'register'] as const;
-/** Kinds of objects; absent: all of them. */
+/** The object kinds that each store supports. A store that is not listed supports all kinds. */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   lmdb: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
   sqlite: [...OF_KEYS, 'list', 'queue', 'sorted-map'],
@@ -104,11 +103,11 @@ const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   zookeeper: OF_KEYS,
 };
 
-/** How the object is made of what the store has, where there are other ways. */
+/** Notes on how the object is built, for stores that offer several ways. */
 const MADE_OF: Partial<Record<Store, string>> = {
-  level: 'level: all threads have the files open, and what each writes in one turn is one batch.',
+  level: "level: all threads share the files, and each thread's concurrent writes form one batch.",
   redis:
-    'redis: each client has a copy, which follows a stream of changes; before a read it catches up ' +
+    'redis: each client maintains a copy from a stream of changes; before a read it catches up ' +
     'with the end of the stream.',
 };
 
@@ -152,9 +151,7 @@ export const objects: Workload = {
     });
     const { bytes, syncs } = places.written?.() ?? before;
     const survives = SURVIVES[store][wordOf<Durability>(point, 'durability')];
-    const call = measured.blocked
-      ? 'Measured: calls that block.'
-      : 'Measured: calls with a promise.';
+    const call = measured.blocked ? 'Measured: blocking calls.' : 'Measured: async calls.';
     return resultOf(trial, measured, {
       operations: 'operations',
       figures: {
@@ -174,9 +171,9 @@ export const objects: Workload = {
   },
 };
 
-/** The client that only writes, beside those that are measured; none where there is nothing to write. */
+/** An additional client that only writes. It does nothing if `writesPerSecond` is 0. */
 class Writer implements AsyncDisposable {
-  /** In its load. */
+  /** The number of writes during the measured load. */
   writes = 0;
   readonly #taskOf: () => ObjectTask;
   readonly #trial: Trial;
@@ -205,7 +202,7 @@ class Writer implements AsyncDisposable {
     this.#thread = undefined;
   }
 
-  /** Ends one whose load has failed. */
+  /** Kills the thread if its load has failed. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#thread?.kill();
   }
@@ -215,22 +212,24 @@ class Writer implements AsyncDisposable {
   }
 }
 
-/** Throws a UsageError if there is no room for so many keys. */
+/** Throws a UsageError if the keys do not fit into memory. */
 function objectLogOptions(point: Point): OpenOptions {
   return logOptions(point, { logBytes: keysLogBytes(point, 1, 1) });
 }
 
-/** Throws a UsageError if the store cannot do what is asked. */
+/** Throws a UsageError if the store does not support the point. */
 function checkAbilities(store: Store, point: Point): void {
   const durability = wordOf<Durability>(point, 'durability');
   const survives = SURVIVES[store];
   if (survives[durability] === undefined) {
-    const only = survives.disk === undefined ? 'in memory only' : 'in memory or on the disk';
+    const only = survives.disk === undefined ? 'in memory only' : 'in memory or on disk';
     throw new UsageError(`${store} is measured ${only}: durability=${durability}`);
   }
   const window = numberOf(point, 'window');
   if (store === 'sqlite' && window > 1) {
-    throw new UsageError(`sqlite makes one operation after the other: window=${window}`);
+    throw new UsageError(
+      `sqlite has only blocking calls, so the window must be 1: window=${window}`,
+    );
   }
   const object = wordOf<ObjectKind>(point, 'object');
   if (store === 'level' && object === 'counter') {
@@ -239,7 +238,7 @@ function checkAbilities(store: Store, point: Point): void {
     );
   }
   if (KINDS[store]?.includes(object) === false) {
-    throw new UsageError(`${store} is measured without such an object: object=${object}`);
+    throw new UsageError(`${store} does not support this kind of object: object=${object}`);
   }
   if (store !== 'tangolog' && wordOf(point, 'link') !== knob.link.usual) {
     throw new UsageError(`only tangolog has a choice of links: store=${store}, link=mailbox`);

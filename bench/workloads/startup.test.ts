@@ -19,7 +19,7 @@ for (const [fresh, operation] of [
 }
 
 for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlite3'] as const]) {
-  workload(`asks ${store} for the same, where it is installed`, async () => {
+  workload(`times the first calls of ${store} if it is installed`, async () => {
     if (!isPeerInstalled(name)) {
       assert.match(refusalOf(startup, { store }), /^.* is not installed/);
       return;

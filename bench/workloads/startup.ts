@@ -1,6 +1,6 @@
 /**
- * The workload of the first second: most processes and threads do not live long enough for their code to be
- * compiled. So nothing is warmed up here.
+ * A workload that measures the first second. It has no warm-up, because most processes and threads exit
+ * before V8 has optimized their code.
  */
 
 import { once } from 'node:events';
@@ -24,37 +24,37 @@ const STORES = ['tangolog', 'lmdb', 'sqlite'] as const;
 const KNOBS: readonly KnobDefinition[] = [
   {
     name: 'store',
-    what: 'who has the keys',
+    what: 'the store that holds the keys',
     usual: 'tangolog',
     values: STORES,
   },
   {
     name: 'operation',
-    what: 'what is called: a set, or a transaction that reads a key and writes it',
+    what: 'the call to make: a set, or a transaction that reads a key and writes it',
     usual: 'transaction',
     values: ['set', 'transaction'],
   },
   {
     name: 'fresh',
-    what: 'what has just begun: the whole process, or a thread of it',
+    what: 'what is newly started: the whole process, or a thread',
     usual: 'process',
     values: ['process', 'thread'],
   },
   {
     name: 'calls',
-    what: 'calls whose time is taken; there are more if they end within --seconds',
+    what: 'number of timed calls; more follow if these finish within --seconds',
     usual: 100_000,
     values: { min: 1000, max: 1_000_000 },
   },
   { ...knob.keys, usual: 1000 },
 ];
 
-/** The times of so many calls are figures of their own. */
+/** The total time of the first n calls is a metric of its own for each n in this list. */
 const COUNTS = [1000, 10_000, 100_000, 1_000_000];
 
 export const startup: Workload = {
   name: 'startup',
-  summary: 'call a store from a process, or a thread, that has just begun',
+  summary: 'call a store from a newly started process or thread',
   knobs: KNOBS,
   check(point) {
     knob.checkKnobs(point, KNOBS);
@@ -63,7 +63,8 @@ export const startup: Workload = {
   async run(trial) {
     const { point, seconds, rate } = trial;
     startup.check(point);
-    if (rate !== undefined) throw new UsageError('startup calls as fast as it goes: --rate');
+    if (rate !== undefined)
+      throw new UsageError('startup always runs at full speed: remove --rate');
     const store = wordOf<(typeof STORES)[number]>(point, 'store');
     const isThread = wordOf(point, 'fresh') === 'thread';
     const isOwner = store === 'tangolog' && !isThread;

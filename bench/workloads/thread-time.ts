@@ -1,18 +1,18 @@
-/** The real clock of a thread that makes a load, with exact waits that mostly leave the core to others. */
+/** The real clock of a client thread. Its waits are precise, and sleep instead of spinning where possible. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { allocateThreadTable, ThreadTable } from '../../shared-memory/thread-table.ts';
 import type { LoadTime } from './load.ts';
 
-/** A timer of the event loop is late by up to this. */
+/** The maximum expected delay of an event-loop timer. */
 const TIMER_LATE_MS = 1.5;
-/** A thread that rests is woken late by up to this; the rest of the time it looks at the clock. */
+/** The maximum expected delay of a wake-up. The thread spins for this last part of a wait. */
 const WAKE_LATE_MS = 0.15;
 const ONE = 0;
 
 export class ThreadTime implements LoadTime {
   readonly #clock: () => number;
   #leftOutMs = 0;
-  /** Of this thread alone: no other thread rings, so that it rests until the deadline. */
+  /** A private table that no other thread signals, so a sleep always lasts until its deadline. */
   readonly #table = new ThreadTable(allocateThreadTable(1));
 
   constructor(clock: () => number = () => performance.now()) {
@@ -23,7 +23,9 @@ export class ThreadTime implements LoadTime {
     return this.#clock() - this.#leftOutMs;
   }
 
-  /** Does what is no part of the load: the clock stands still meanwhile, and the load ends later. */
+  /**
+   * Runs `work` with the clock stopped, so that it is not measured and the load ends correspondingly later.
+   */
   leaveOut<T>(work: () => T): T {
     const startMs = this.#clock();
     try {

@@ -7,7 +7,7 @@ import { transactions } from './transactions.ts';
 
 const workload = suite('workload of transactions');
 
-workload('counts attempts, and those that were made again', async () => {
+workload('counts attempts and retries', async () => {
   const { figures, seconds } = await runTiny(transactions, {
     keys: 6,
     clients: 2,
@@ -20,20 +20,20 @@ workload('counts attempts, and those that were made again', async () => {
   assert.ok(Math.abs(retried_percent - (100 * retried) / figures.count) < 1e-6);
 });
 
-workload('has a map for each client, and one for all of them', async () => {
+workload('uses one map per client and a common map', async () => {
   const knobs = { keys: 100, clients: 2, objects: 'own', sharePercent: 50, window: 4 };
   const { notes } = await runTiny(transactions, knobs);
   assert.match(notes[0], /^Measured: transact\. /);
 });
 
-inLongRun(workload)('has keys for each client in one map, and counts them up', async () => {
+inLongRun(workload)('increments separate keys in one map without aborts', async () => {
   const update = { reads: 0, writes: 0, updates: 1, keys: 1 };
   const { figures } = await runTiny(transactions, { ...update, clients: 2, objects: 'own-keys' });
   assert.is(figures.aborted, 0);
 });
 
 for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlite3'] as const]) {
-  workload(`makes the same in ${store}, or says what it cannot do`, async () => {
+  workload(`runs transactions in ${store}, and rejects unsupported knobs`, async () => {
     if (!isPeerInstalled(name)) return;
     const { notes } = await runTiny(transactions, { store, keys: 100, updates: 1 });
     assert.match(notes[0], /never aborts one/);
@@ -44,18 +44,21 @@ for (const [store, name] of [['lmdb', 'lmdb'] as const, ['sqlite', 'better-sqlit
   });
 }
 
-inLongRun(workload)('commits on the disk', async () => {
+inLongRun(workload)('commits to disk', async () => {
   await runTiny(transactions, { keys: 100, durability: 'disk' });
 });
 
-workload('refuses in a sentence what is no transaction', () => {
+workload('rejects empty transactions, too few keys and too many keys', () => {
   assert.match(
     refusalOf(transactions, { reads: 0, writes: 0 }),
     /^a transaction must read or write/,
   );
-  assert.match(refusalOf(transactions, { keys: 5 }), /^keys must be enough for .* 6: keys=5$/);
+  assert.match(
+    refusalOf(transactions, { keys: 5 }),
+    /^keys must be at least the 6 keys .*: keys=5$/,
+  );
   const many = { keys: 10_000_000, clients: 64, objects: 'own' };
-  assert.match(refusalOf(transactions, many), /^there is no memory for \d+ MiB: keys=10000000/);
+  assert.match(refusalOf(transactions, many), /^the trial needs \d+ MiB, .*: keys=10000000/);
 });
 
 workload.run();

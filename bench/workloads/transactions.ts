@@ -1,4 +1,4 @@
-/** The workload of the paper's transactions, on one map for all clients or on a map for each. */
+/** A workload with the Tango paper's transactions, on one shared map or on one map per client. */
 
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
@@ -13,11 +13,11 @@ import { checkLogOptions, keysLogBytes, logOptions } from './trial-log.ts';
 import { resultOf } from './trial-result.ts';
 import type { KnobDefinition, Workload } from './workload.ts';
 
-/** What the reader has to know about a store. */
+/** The note that is added to the results of each store. */
 const NOTES = {
-  tangolog: 'The rate is of those that committed.',
-  lmdb: 'lmdb makes one transaction after the other, and never aborts one.',
-  sqlite: 'SQLite makes one transaction after the other, and never aborts one.',
+  tangolog: 'The rate counts committed transactions.',
+  lmdb: 'lmdb runs one transaction at a time and never aborts one.',
+  sqlite: 'SQLite runs one transaction at a time and never aborts one.',
 } as const;
 
 const KNOBS: readonly KnobDefinition[] = [
@@ -31,7 +31,7 @@ const KNOBS: readonly KnobDefinition[] = [
   },
   {
     name: 'writes',
-    what: 'other keys that it writes',
+    what: 'other keys that a transaction writes',
     usual: 3,
     values: { min: 0, max: 100 },
   },
@@ -39,13 +39,13 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.distribution,
   {
     name: 'objects',
-    what: 'one map for all clients, a map for each, or keys for each in one map',
+    what: 'one map for all clients, one map per client, or separate keys in one map',
     usual: 'shared',
     values: ['shared', 'own', 'own-keys'],
   },
   {
     name: 'sharePercent',
-    what: 'transactions that read and write one of their keys in a common map, in percent',
+    what: 'percentage of transactions that read and write one key of a common map',
     usual: 0,
     values: { min: 0, max: 100 },
   },
@@ -53,14 +53,19 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.durability,
   {
     name: 'updates',
-    what: 'further keys, which it reads and sets to one more',
+    what: 'additional keys that a transaction reads and increments',
     usual: 0,
     values: { min: 0, max: 100 },
   },
-  { name: 'store', what: 'where the keys are', usual: 'tangolog', values: Object.keys(NOTES) },
+  {
+    name: 'store',
+    what: 'the store that holds the keys',
+    usual: 'tangolog',
+    values: Object.keys(NOTES),
+  },
 ];
 
-/** Other stores have one map, and calls that block. */
+/** The knobs that only tangolog supports. Other stores have one map and only blocking calls. */
 const OF_TANGOLOG = ['window', 'objects', 'sharePercent', 'link'] as const;
 
 export const transactions: Workload = {
@@ -75,7 +80,9 @@ export const transactions: Workload = {
     const keys = numberOf(point, 'keys');
     if (chosen === 0) throw new UsageError('a transaction must read or write: reads=0, writes=0');
     if (chosen > keys) {
-      throw new UsageError(`keys must be enough for reads and writes, ${chosen}: keys=${keys}`);
+      throw new UsageError(
+        `keys must be at least the ${chosen} keys of a transaction: keys=${keys}`,
+      );
     }
     const store = wordOf<keyof typeof NOTES>(point, 'store');
     checkInstalled(store);
@@ -123,10 +130,10 @@ function taskOf(point: Point, place: TransactionPlace, client: number): Transact
   };
 }
 
-/** By the value of the knob `objects`. */
+/** Maps the knob `objects` to `TransactionTask.own`. */
 const OWN = { shared: 'nothing', own: 'map', 'own-keys': 'keys' } as const;
 
-/** Each attempt either commits or aborts, and is made again then. */
+/** Computes the abort metrics. Each attempt either commits, or aborts and is retried. */
 export function attemptFigures({ counts }: Measured, seconds: number): Record<string, number> {
   const { attempts, committed, retried } = counts;
   const aborted = attempts - committed;
@@ -140,7 +147,7 @@ export function attemptFigures({ counts }: Measured, seconds: number): Record<st
   };
 }
 
-/** Throws a UsageError if there is no room for so many keys. */
+/** Throws a UsageError if the keys do not fit into memory. */
 function optionsOf(point: Point): OpenOptions {
   const common = numberOf(point, 'sharePercent') > 0 ? 1 : 0;
   const maps = wordOf(point, 'objects') === 'shared' ? 1 : numberOf(point, 'clients');

@@ -1,4 +1,4 @@
-/** The log of a trial: in memory, or in a folder that is gone afterwards. */
+/** Sizes and opens the log of a trial, in memory or in a temporary folder. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { freemem, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,28 +10,28 @@ import { type BenchLog, MIB, openBenchLog } from '../harness/bench-log.ts';
 import type { Point } from '../sweep/trial.ts';
 import { type Durability, numberOf, wordOf } from './knobs.ts';
 
-/** Of a client, which may look into the log beside its load, and the owner. */
+/** A client may attach twice: once for its load, and once to inspect the log. */
 const THREADS_PER_CLIENT = 2;
 const THREADS_BESIDE = 8;
 const ENTRY_BYTES_MAX_USUAL = 64 * 1024;
 const BACKPOINTERS = 4;
-/** The log has a slot for each of so many bytes, whatever the entries are. */
+/** The log has one slot per this many bytes, so smaller entries still count as this size. */
 const BYTES_PER_ENTRY_MIN = 128;
-/** Headroom, and chunks that are leased. */
+/** The fraction of a log that is filled. The rest is headroom and space for leased chunks. */
 const FILLED_SHARE = 0.7;
 const LOG_BYTES_MIN = 16 * MIB;
-/** Of a key that was set once: in a storage unit, and in a view. Measured with a million keys. */
+/** The bytes per key after one set, in a storage unit and in a view. Measured with a million keys. */
 const KEY_BYTES_LOG = 55;
 const KEY_BYTES_VIEW = 145;
-/** Of a log, that states may take. */
+/** The fraction of a log that object state may occupy. */
 const STATES_SHARE = 0.3;
 const KEYS_LOG_BYTES_MIN = 256 * MIB;
 const REPLICAS_USUAL = 2;
-/** What a process was killed for may still write for a moment. */
+/** Removal is retried, because a killed process may still write files for a moment. */
 const RETRIES_MAX = 3;
 const LOG_BYTES_MAX = 2048 * MIB;
 
-/** The options that knobs name; those that a workload does not have are left as usual. */
+/** Returns the options of `open()` for a point. Options for which the workload has no knob stay undefined. */
 export function logOptions(point: Point, given: OpenOptions = {}): OpenOptions {
   const { knobs } = point;
   const number = (name: string) => (name in knobs ? numberOf(point, name) : undefined);
@@ -47,7 +47,7 @@ export function logOptions(point: Point, given: OpenOptions = {}): OpenOptions {
   };
 }
 
-/** Throws a UsageError if no log can be opened with them. */
+/** Throws a UsageError if the options are invalid. */
 export function checkLogOptions(point: Point, options: OpenOptions): void {
   const { replicas = 2, storageUnits = 2 } = options;
   if (storageUnits % replicas !== 0) {
@@ -57,11 +57,11 @@ export function checkLogOptions(point: Point, options: OpenOptions): void {
   try {
     checkOpenOptions(options);
   } catch (error) {
-    throw new UsageError(`${point.workload} has no such log: ${(error as Error).message}`);
+    throw new UsageError(`${point.workload} cannot open such a log: ${(error as Error).message}`);
   }
 }
 
-/** Of a storage unit, for that many entries. Throws a UsageError if that is too much. */
+/** Returns the `logBytes` that the point's entries need. Throws a UsageError if that exceeds the maximum. */
 export function logBytesFor(point: Point, streams: number): number {
   const entries = numberOf(point, 'entries');
   const entryBytes = numberOf(point, 'entryBytes');
@@ -71,10 +71,13 @@ export function logBytesFor(point: Point, streams: number): number {
   const logBytes = Math.ceil(LOG_BYTES_MIN + bytes / FILLED_SHARE);
   if (logBytes <= LOG_BYTES_MAX) return logBytes;
   const given = `entries=${entries}, entryBytes=${entryBytes}`;
-  throw new UsageError(`the entries must fit a log of 2 GiB a storage unit: ${given}`);
+  throw new UsageError(`the entries must fit a log of 2 GiB per storage unit: ${given}`);
 }
 
-/** Throws a UsageError if there is no memory for `maps` of so many keys, of which each client has `views`. */
+/**
+ * Returns the `logBytes` for `maps` maps with the point's keys, of which each client opens `views`. Throws
+ * a UsageError if they do not fit into memory.
+ */
 export function keysLogBytes(point: Point, maps: number, views: number): number {
   const clients = numberOf(point, 'clients');
   const keys = numberOf(point, 'keys');
@@ -84,10 +87,12 @@ export function keysLogBytes(point: Point, maps: number, views: number): number 
   const allBytes = viewBytes + REPLICAS_USUAL * neededBytes;
   if (logBytes <= LOG_BYTES_MAX && allBytes <= freemem()) return logBytes;
   const given = `keys=${keys}, clients=${clients}`;
-  throw new UsageError(`there is no memory for ${Math.round(allBytes / MIB)} MiB: ${given}`);
+  throw new UsageError(
+    `the trial needs ${Math.round(allBytes / MIB)} MiB, which is too much memory: ${given}`,
+  );
 }
 
-/** Closes the log with what is returned. On the disk: in a temporary folder, which goes with it. */
+/** Opens the log. An on-disk log gets a temporary folder, which is removed when the log is disposed of. */
 export async function openTrialLog(
   options: OpenOptions,
   durability: Durability = 'memory',
@@ -110,7 +115,7 @@ export async function openTrialLog(
   }
 }
 
-/** A temporary folder, which is gone afterwards, also when something ends the process meanwhile. */
+/** A temporary folder that is removed when it is disposed of or when the process exits. */
 export class TrialFolder implements Disposable {
   readonly path: string;
   readonly #remove = (): void =>

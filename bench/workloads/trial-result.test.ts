@@ -11,7 +11,7 @@ const POINT = { workload: 'append', knobs: {} };
 const TRIAL = { point: POINT, repeat: 1, seconds: 0.2 };
 const PARTS = { operations: 'appends' };
 
-/** `count` latencies of 1 µs, 2 µs, and so on. */
+/** Returns a measurement with `count` latencies of 1 µs, 2 µs and so on. */
 function measured(count: number, ended: number[]): Measured {
   const totals = emptyTotals();
   for (let i = 1; i <= count; i++) {
@@ -21,7 +21,7 @@ function measured(count: number, ended: number[]): Measured {
   return { ...totals, ended, counts: {}, blocked: true };
 }
 
-results('tells rate, latencies in microseconds, and tenths of a second', () => {
+results('reports the rate, latencies in microseconds, and counts per tenth of a second', () => {
   const result = resultOf(TRIAL, measured(1000, [600, 400]), PARTS);
   const { figures, histograms, tenths, notes } = result;
   assert.is(figures.rate_per_s, 5000);
@@ -34,7 +34,7 @@ results('tells rate, latencies in microseconds, and tenths of a second', () => {
   assert.is(hdr.decodeFromCompressedBase64(histograms.latency).totalCount, 1000);
 });
 
-results('leaves out percentiles that so few operations do not carry', () => {
+results('omits percentiles for which there are too few operations', () => {
   const names = (count: number): string[] =>
     Object.keys(resultOf(TRIAL, measured(count, [count]), PARTS).figures).filter((name) =>
       /_p\d/.test(name),
@@ -45,21 +45,21 @@ results('leaves out percentiles that so few operations do not carry', () => {
   assert.ok(names(10_000).includes('latency_p999_us'));
 });
 
-results('has service times beside latencies if there is a rate', () => {
+results('reports service times as well if there is a target rate', () => {
   const trial = { ...TRIAL, rate: 5000 };
   const { figures, histograms, notes } = resultOf(trial, measured(1000, [500, 491]), PARTS);
   assert.ok(Math.abs(figures.service_p50_us - 0.5) < 0.01);
   assert.equal([Object.keys(histograms), notes], [['latency', 'service'], []]);
 });
 
-results('says in a sentence what was reached of a rate', () => {
+results('adds a note if the target rate was missed', () => {
   const trial = { ...TRIAL, rate: 5000 };
   const { notes } = resultOf(trial, measured(989, [500, 489]), PARTS);
   assert.is(notes.length, 1);
-  assert.match(notes[0], /^Of the 5,000 appends a second that were planned, 4,945 ended in time/);
+  assert.match(notes[0], /^The target was 5,000 appends per second, but only 4,945 completed/);
 });
 
-results('makes tenths of shorter intervals', () => {
+results('sums shorter intervals into tenths of a second', () => {
   const ended = Array.from({ length: 2000 }, (_, i) => (i < 1000 ? 1 : 2));
   const { tenths } = resultOf(TRIAL, measured(1, ended), { ...PARTS, intervalMs: 0.1 });
   assert.equal(tenths, [1000, 2000]);

@@ -1,4 +1,4 @@
-/** From what was recorded to the figures of a trial, with the sentences that their reader needs. */
+/** Turns the recorded operations of a trial into its metrics, histograms and notes. */
 
 import hdr, { type Histogram } from 'hdr-histogram-js';
 import { percentilesOf } from '../harness/measure.ts';
@@ -8,18 +8,18 @@ import { type Measured, TENTH_MS } from './measure-load.ts';
 
 const NANOSECONDS_PER_US = 1000;
 const NANOSECONDS_PER_MS = 1e6;
-/** Of the wanted rate, that counts as reached. */
+/** A target rate counts as reached from this fraction on. */
 const REACHED = 0.99;
 
 export interface ResultParts {
-  /** What the operations are, in the plural: `appends`. */
+  /** The plural name of the operation, such as `appends`. */
   readonly operations: string;
   readonly figures?: Readonly<Record<string, number>>;
   readonly notes?: readonly string[];
   readonly timeline?: TrialResult['timeline'];
-  /** Milliseconds, for histograms of these names; those without any are left out. */
+  /** Additional times in milliseconds, by histogram name. Empty lists are omitted. */
   readonly times?: Readonly<Record<string, readonly number[]>>;
-  /** Of the counts in `measured`; default: a tenth of a second. */
+  /** The interval of the counts in `measured`. Defaults to a tenth of a second. */
   readonly intervalMs?: number;
 }
 
@@ -64,8 +64,8 @@ function timeHistograms(times: ResultParts['times'] = {}): Record<string, string
 function notReached(perSecond: number, rate: number, { operations }: ResultParts): string {
   const show = (value: number): string => Math.round(value).toLocaleString('en-US');
   return (
-    `Of the ${show(rate)} ${operations} a second that were planned, ${show(perSecond)} ended in time: ` +
-    'the latency, which counts from the plan, grows for as long as that lasts.'
+    `The target was ${show(rate)} ${operations} per second, but only ${show(perSecond)} completed. ` +
+    'Latency is measured from the scheduled start, so it grows for as long as the trial runs.'
   );
 }
 

@@ -15,7 +15,7 @@ for (const entry of someOf(ENTRIES, 1)) {
   });
 }
 
-workload('refuses in a sentence what fills no entries', () => {
+workload('rejects a number of changes that is not a multiple of 100', () => {
   assert.is(refusalOf(views, { changes: 150 }), 'changes must be a multiple of 100: changes=150');
 });
 

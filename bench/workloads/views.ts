@@ -1,4 +1,4 @@
-/** The workload of views: how fast the changes of an object are played. */
+/** A workload that measures how fast a view plays the changes of an object. */
 import { UsageError } from '../../cli/text/option-values.ts';
 import type { OpenOptions } from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
@@ -16,14 +16,14 @@ const KNOBS: readonly KnobDefinition[] = [
   knob.keys,
   {
     name: 'changes',
-    what: 'changes that are played at a time, a multiple of 100',
+    what: 'changes per playback, a multiple of 100',
     usual: 10_000,
     values: { min: 100, max: 1_000_000 },
   },
-  { name: 'entry', what: 'what an entry of the log has', usual: 'change', values: ENTRIES },
+  { name: 'entry', what: 'what each log entry contains', usual: 'change', values: ENTRIES },
   {
     name: 'view',
-    what: 'which one plays: one that was up to date before, or a new one, from the beginning of the log',
+    what: 'the view that plays: an existing one, or a new one that starts at the beginning of the log',
     usual: 'old',
     values: ['old', 'new'],
   },
@@ -33,7 +33,7 @@ const KNOBS: readonly KnobDefinition[] = [
 
 export const views: Workload = {
   name: 'views',
-  summary: 'play the changes of a map; changes are counted',
+  summary: 'play the changes of a map; the rate counts changes',
   knobs: KNOBS,
   check(point) {
     knob.checkKnobs(point, KNOBS);
@@ -62,12 +62,12 @@ export const views: Workload = {
       }),
     );
     const measured = await measureLoad({ trial, tasks, window: 1, warmUpMs });
-    const notes = ['The rate is of changes, the latency that of all that are played at a time.'];
+    const notes = ['The rate counts changes, and the latency is for a whole playback.'];
     return resultOf(trial, measured, { operations: 'changes', notes });
   },
 };
 
-/** A new view plays all there is: no checkpoint shortens it. */
+/** Disables compaction for new views, so that no checkpoint shortens their playback. */
 function optionsOf(point: Point): OpenOptions {
   return logOptions(point, { compaction: wordOf(point, 'view') === 'old' });
 }

@@ -1,29 +1,31 @@
 /**
- * What a workload of a sweep is. Its `run` is called in a process that does nothing else:
+ * The interface of a workload. A sweep calls `run` in a process that does nothing else:
  *
  *   open a log ──▶ start clients ──▶ warm up ──▶ measure for `trial.seconds` ──▶ close everything
  */
 import type { KnobValue, Point, Trial, TrialResult } from '../sweep/trial.ts';
 
 export interface KnobDefinition {
-  /** In camel case; its flag is the same in kebab case: `entryBytes`, `--entry-bytes`. */
+  /**
+   * The name in camel case, such as `entryBytes`. The flag is the same name in kebab case: `--entry-bytes`.
+   */
   readonly name: string;
-  /** Half a sentence for the help. */
+  /** A short description for the help text. */
   readonly what: string;
-  /** The value where none is given. */
+  /** The default value. */
   readonly usual: KnobValue;
-  /** A range, inclusive, of whole numbers unless `isFraction`; or the words to choose from. */
+  /** Either an inclusive range, of integers unless `isFraction` is set, or a list of allowed words. */
   readonly values: { readonly min: number; readonly max: number } | readonly string[];
-  /** Given as 4096 or 64KiB. */
+  /** True if the value is a size, written as 4096 or 64KiB. */
   readonly isBytes?: boolean;
-  /** Numbers with decimals, as 0.5. */
+  /** True if the value may have decimals, such as 0.5. */
   readonly isFraction?: boolean;
 }
 
-/** What a load is, as far as it is not usual. */
+/** Knob values by name. Knobs that are not listed have their defaults. */
 export type Knobs = Readonly<Record<string, KnobValue>>;
 
-/** The usual knobs, but for those that are given. */
+/** Builds a point from the workload's default knobs and the given overrides. */
 export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
   const usual = Object.fromEntries(knobs.map((knob) => [knob.name, knob.usual]));
   return { workload: name, knobs: { ...usual, ...given } };
@@ -31,17 +33,17 @@ export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
 
 export interface Workload {
   readonly name: string;
-  /** Half a sentence for the help. */
+  /** A short description for the help text. */
   readonly summary: string;
   readonly knobs: readonly KnobDefinition[];
   /**
-   * Throws a UsageError, one sentence, if the knobs do not go together or something is not installed. Cheap:
-   * to be called for each point BEFORE the first one runs.
+   * Throws a UsageError with a one-line message if the knobs are incompatible or a store is not installed.
+   * Must be cheap, because it is called for every point BEFORE the first trial runs.
    */
   check(point: Point): void;
   /**
-   * Rejects with what went wrong; nothing is left running then, either. `warmUpMs`: for tests, which measure
-   * nothing that counts; default: until the code is compiled.
+   * Runs one trial. If it rejects, it leaves nothing running. Tests pass `warmUpMs` to shorten the warm-up,
+   * which by default lasts until the code is optimized.
    */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
 }

@@ -1,4 +1,4 @@
-/** The workloads that a sweep can run, with their knobs. */
+/** The registry of the workloads that a sweep can run. */
 import { failover } from './failover.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { objects } from './objects.ts';

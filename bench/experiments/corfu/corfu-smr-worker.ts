@@ -1,4 +1,4 @@
-/** A replica of CORFU-SMR: proposes commands at a steady pace, and executes those of all. */
+/** A CORFU-SMR replica. Proposes commands at a steady rate and executes the commands of all replicas. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import { attach, type StreamCursor, type Tango, type TangoHandle } from '../../../index.ts';
@@ -6,24 +6,24 @@ import { serveOrders } from '../../harness/order-thread.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;
-  /** Tells the commands of one replica from another's. */
+  /** Makes the commands of each replica different. */
   readonly seed: number;
   readonly commandBytes: number;
   readonly commandsPerEntry: number;
 }
 
 export type ReplicaOrder =
-  /** For that long; answered with how many commands a second were executed, those of the last moment, too. */
+  /** Replicates for `ms`. The answer is the commands executed per second, including the final catch-up. */
   | { readonly what: 'replicate'; readonly ms: number; readonly commandsPerSecond: number }
-  /** Executes all there is; answered with a digest of the state. */
+  /** Executes all remaining commands. The answer is a digest of the state. */
   | { readonly what: 'catch up' };
 
 const COMMANDS = 1;
 const OF_COMMANDS = { streams: [COMMANDS] };
 const KEYS = 1000;
-/** Entries that are proposed between two looks at what is to be executed. */
+/** The maximum number of entries to propose before executing commands again. */
 const TURN_MAX = 16;
-/** Of which the answers are kept. */
+/** The maximum number of proposals that are not yet awaited. */
 const PROPOSALS_MAX = 1000;
 const REST_MS = 1;
 
@@ -32,7 +32,7 @@ class Replica {
   readonly #data: ReplicaData;
   readonly #cursor: StreamCursor;
   readonly #entry: DataView;
-  /** Of each key: depends on the order of all commands that have named it. */
+  /** One value per key, which depends on the order of all commands for that key. */
   readonly #state = new Int32Array(KEYS);
   #proposed = 0;
   #executed = 0;
@@ -62,7 +62,7 @@ class Replica {
     let proposals: Promise<unknown>[] = [];
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs = performance.now() - startMs) {
       const paced = 1 + Math.floor(elapsedMs * entriesPerMs);
-      // Who is late proposes as much as it can, and executes in between.
+      // A replica that is behind schedule proposes as fast as it can, but still executes between batches.
       const due = Math.min(paced, proposed + TURN_MAX);
       const isBusy = proposed < due;
       for (; proposed < due; proposed++) proposals.push(this.#propose());
@@ -77,7 +77,7 @@ class Replica {
     return ((this.#executed - executedBefore) * 1000) / (performance.now() - startMs);
   }
 
-  /** Several commands in one entry. */
+  /** Appends one entry that contains several commands. */
   #propose(): Promise<number> {
     const { commandBytes, commandsPerEntry, seed } = this.#data;
     for (let i = 0; i < commandsPerEntry; i++) {
@@ -88,7 +88,7 @@ class Replica {
     return this.#tango.log.append(new Uint8Array(this.#entry.buffer), OF_COMMANDS);
   }
 
-  /** Returns how many commands were new. */
+  /** Executes all new commands and returns their number. */
   #execute(): number {
     const { commandBytes } = this.#data;
     const before = this.#executed;
@@ -106,6 +106,7 @@ class Replica {
   }
 }
 
-  const data = workerData as ReplicaData;
-  void serveOrders<ReplicaOrder>(async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
-  );
+const data = workerData as ReplicaData;
+void serveOrders<ReplicaOrder>(
+  async () => new Replica(await attach(data.handle, { link: 'direct' }), data),
+);

@@ -1,13 +1,13 @@
 /**
- * CORFU-SMR by the number of replicas (CORFU, NSDI 2012, figure 10): how many commands a second
- * each executes.
+ * Measures how many commands per second each CORFU-SMR replica executes, by the number of replicas (CORFU,
+ * NSDI 2012, figure 10).
  *
- *   replica ── 7 commands an entry, at its pace ──▶ log ──▶ every replica: executes those of all
+ *   replica ── 7 commands per entry, paced ──▶ log ──▶ every replica executes all commands
  *
- * The paper: 7,000 commands a second of each replica, of 512 + 64 bytes; n replicas execute 7,000 n
- * a second up to ten of them, and some 70,000 beyond: what one client can play. Each replica is a
- * thread: more of them than cores are in each other's way, where the paper's have machines of their
- * own. After each round all have the same state.
+ * In the paper, each replica proposes 7,000 commands per second of 512 + 64 bytes. With n replicas, each
+ * executes 7,000 n commands per second up to n = 10, and about 70,000 beyond that, which is what one client
+ * can play. The paper's replicas have their own machines; here they are threads that compete for cores.
+ * After each round, the experiment checks that all replicas have the same state.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +26,7 @@ const WORKER = new URL(
 const parameters = {
   logMib: { quick: 64, full: 1024 },
   replicas: { quick: [1, 2], full: [1, 2, 4, 6, 8, 10, 12, 14] },
-  // As in the paper, and as many as it takes to find the limit.
+  // The paper's rate, and a rate high enough to reach the limit.
   commandsPerSecond: { quick: [7000], full: [7000, 70_000] },
   commandBytes: { quick: 576, full: 576 },
   commandsPerEntry: { quick: 7, full: 7 },
@@ -45,7 +45,7 @@ interface Plan extends Rounds {
 export const experiment: Experiment<typeof parameters> = {
   name: 'corfu-smr',
   title: 'CORFU-SMR',
-  description: 'Commands that each of 1 to 14 replicas executes, all of them proposing.',
+  description: 'Command rate of each of 1 to 14 replicas while all of them propose.',
   parameters,
   async run(values, report) {
     for (const commandsPerSecond of values.commandsPerSecond) {
@@ -58,8 +58,8 @@ export const experiment: Experiment<typeof parameters> = {
     }
     noteTurns(report, Math.max(...values.replicas));
     report.note(
-      'Of one replica: the median of all replicas and rounds, and the least and the most. ' +
-        'The limit is what all propose. The paper: 7,000 n up to ten replicas, then some 70,000 ' +
+      'Rates are per replica: the median, minimum and maximum over all replicas and rounds. ' +
+        'The limit is the total proposed rate. The paper: 7,000 n up to ten replicas, then about 70,000 ' +
         '(CORFU, NSDI 2012, figure 10).',
     );
   },
@@ -84,7 +84,7 @@ async function measureReplicas(
       data.map(() => ({ what: 'replicate', ms, commandsPerSecond }) as const),
     );
     const digests = await threads.ask(data.map(() => ({ what: 'catch up' }) as const));
-    if (new Set(digests).size > 1) throw new Error('replicas are not in the same state');
+    if (new Set(digests).size > 1) throw new Error('the states of the replicas differ');
     await log.trimPrefix(log.tailSync());
     if (round >= warmUp) rates.push(...executed);
   }

@@ -1,8 +1,8 @@
-/** A client of CORFU-Store. */
+/** A client thread of the `corfu-store` experiment. */
 import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
-import { randomNumbers } from '../../harness/random.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
+import { randomNumbers } from '../../harness/random.ts';
 import { type CallsPlan, callFor, callForSync } from '../../harness/timed-calls.ts';
 import { CorfuStore } from './corfu-store.ts';
 
@@ -10,13 +10,13 @@ export interface CorfuStoreData {
   readonly handle: TangoHandle;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Another one for each thread, not 0. */
+  /** Nonzero, and different for each thread. */
   readonly seed: number;
 }
 
-/** Answered with how many. */
+/** The answer is the number of calls that were made. */
 export interface CorfuStoreOrder extends CallsPlan {
-  /** 'preload': each key is put once. 'play': what the others have put. */
+  /** `preload` puts each key once. `play` catches up with the puts of other threads. */
   readonly what: 'preload' | 'play' | 'multi-get' | 'multi-put';
   readonly keysPerCall: number;
 }
@@ -49,4 +49,4 @@ async function open({ handle, keys, valueBytes, seed }: CorfuStoreData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-  void serveOrders<CorfuStoreOrder>(() => open(workerData as CorfuStoreData));
+void serveOrders<CorfuStoreOrder>(() => open(workerData as CorfuStoreData));

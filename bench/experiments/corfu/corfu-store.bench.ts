@@ -1,12 +1,12 @@
 /**
- * CORFU-Store by the number of keys in a call (CORFU, NSDI 2012, figure 9).
+ * Measures CORFU-Store by the number of keys per call (CORFU, NSDI 2012, figure 9).
  *
  *   multi-get of k keys: k reads of the log          multi-put of k keys: k + 1 appends
  *
- * The paper's shape: gets of k keys as 1/k, with the log's reads constant; puts limited by the
- * commit records at first, by the log's appends beyond four keys. Its figures, read off the plot,
- * with 32 drives and 44 clients: 416,000 gets and 54,000 puts a second of one key, 52,000 and
- * 22,000 of eight. Values have 4 KiB, as there.
+ * In the paper, the rate of gets falls as 1/k while the rate of log reads stays constant. Puts are limited
+ * by commit records up to four keys, and by log appends beyond that. With 32 drives and 44 clients, its
+ * plot shows 416,000 gets and 54,000 puts per second for one key, and 52,000 and 22,000 for eight keys.
+ * Values are 4 KiB, as in the paper.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -21,7 +21,7 @@ const WORKER = new URL(
   `./corfu-store-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** Of the log's memory, for the puts of one round. */
+/** The fraction of the log that the puts of one round may fill. */
 const ROUND_SHARE = 1 / 4;
 
 const parameters = {
@@ -48,7 +48,7 @@ interface Plan extends Rounds {
 export const experiment: Experiment<typeof parameters> = {
   name: 'corfu-store',
   title: 'CORFU-Store',
-  description: 'Multi-gets and multi-puts of 1 to 8 keys, and what they make of the log.',
+  description: 'Multi-gets and multi-puts of 1 to 8 keys, and the log operations that they cause.',
   parameters,
   async run(values, report) {
     const { logMib, keys, valueBytes } = values;
@@ -63,12 +63,12 @@ export const experiment: Experiment<typeof parameters> = {
     await threads.ask([preload]);
     await reportGets(threads, values, report);
     await reportPuts(threads, values, report, async () => {
-      // Each has played what is trimmed.
+      // Every thread must play the entries BEFORE they are trimmed.
       await threads.ask(data.map(() => ({ what: 'play', keysPerCall: 0, ms: 0 }) as const));
       await log.trimPrefix(log.tailSync());
     });
     report.note(
-      'The paper, 44 clients, 32 drives, read off the plot (CORFU, NSDI 2012, figure 9), thousand/s: ' +
+      'The paper, 44 clients and 32 drives (CORFU, NSDI 2012, figure 9), in thousands per second: ' +
         'multi-gets of 1 to 8 keys 416, 208, 139, 104, 84, 70, 60, 52; ' +
         'multi-puts 54, 48, 42, 37.5, 32, 28, 24, 22.',
     );

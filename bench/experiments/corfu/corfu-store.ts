@@ -1,14 +1,14 @@
 /**
- * CORFU-Store (CORFU, NSDI 2012, section 4.1) on the log alone, with numbers as keys: values are
- * entries, a commit record names those of one put, and each client has the index that playing these
- * records gives.
+ * CORFU-Store (CORFU, NSDI 2012, section 4.1), built directly on the log, with numeric keys. Each value is
+ * a log entry, and a commit record lists the values of one put. Each client builds its own index by playing
+ * the commit records.
  */
 import type { Position, SharedLog, StreamCursor } from '../../../index.ts';
 
 /** The stream of the commit records. */
 const COMMITS = 1;
 const OF_COMMITS = { streams: [COMMITS] };
-/** Of a commit record: a key, and the position of its value. */
+/** A commit record is a sequence of two fields per key: the key, and the position of its value. */
 const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
 const PUT_BYTES = 2 * FIELD_BYTES;
 
@@ -17,22 +17,22 @@ export class CorfuStore {
   readonly #commits: StreamCursor;
   readonly #index = new Map<number, Position>();
 
-  /** Below it there is nothing new: one look at the tail tells. */
+  /** The tail at the last playback. If the tail is unchanged, there is nothing to play. */
   #played: Position = 0;
 
-  /** `from`: nothing that is looked for was put before. */
+  /** @param from The first position to play. Keys that were put before it cannot be read. */
   constructor(log: SharedLog, from: Position) {
     this.#log = log;
     this.#commits = log.stream(COMMITS, from);
   }
 
-  /** The values of all keys as of one moment; blocks. One read of the log for each key. */
+  /** Reads a consistent snapshot of the keys, with one log read per key. Blocks. */
   multiGet(keys: readonly number[]): Uint8Array[] {
     this.play();
     return keys.map((key) => this.#value(key));
   }
 
-  /** Sets all keys at one moment: an append for each, and one for the commit record. */
+  /** Sets all keys atomically, with one append per key and one for the commit record. */
   async multiPut(keys: readonly number[], value: Uint8Array): Promise<void> {
     const positions = await Promise.all(keys.map(() => this.#log.append(value)));
     const record = new DataView(new ArrayBuffer(keys.length * PUT_BYTES));
@@ -41,11 +41,11 @@ export class CorfuStore {
       record.setFloat64(i * PUT_BYTES + FIELD_BYTES, positions[i]);
     }
     await this.#log.append(new Uint8Array(record.buffer), OF_COMMITS);
-    // Whether a put has taken effect is known once its record was played.
+    // The outcome of a put is known only once its record has been played.
     this.play();
   }
 
-  /** What is new of the commit records. */
+  /** Applies new commit records to the index. */
   play(): void {
     const tail = this.#log.tailSync();
     if (tail === this.#played) return;
@@ -61,7 +61,7 @@ export class CorfuStore {
 
   #value(key: number): Uint8Array {
     const entry = this.#log.readSync(this.#index.get(key) ?? -1);
-    if (entry.kind !== 'data') throw new Error(`a value was expected: key=${key}`);
+    if (entry.kind !== 'data') throw new Error(`the log has no value for the key: key=${key}`);
     return entry.payload;
   }
 }

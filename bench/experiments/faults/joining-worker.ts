@@ -1,6 +1,6 @@
 /**
- * A thread that joins a log, tells how long each step took, and ends. It loads the package as a step of its
- * own: at the top of this file are types alone.
+ * A thread that joins a log, reports the duration of each step, and exits. Loading the package is one of
+ * the timed steps, so this file imports only types from it statically.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../index.ts';
@@ -10,7 +10,7 @@ export interface JoiningData {
   readonly map: string;
 }
 
-/** In milliseconds. */
+/** The duration of each step, in milliseconds. */
 export interface Joined {
   readonly load: number;
   readonly attach: number;
@@ -37,7 +37,7 @@ async function join({ handle, map: name }: JoiningData): Promise<Joined> {
   };
 }
 
-// Null in the main thread, which has no business here.
+// `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) {
   const port = parentPort;
   void join(workerData as JoiningData).then((joined) => port.postMessage(joined));

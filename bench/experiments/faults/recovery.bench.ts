@@ -1,10 +1,10 @@
 /**
- * How long it takes to have back what is in the log alone, by how much of it there is:
+ * Measures how long it takes to rebuild state from the log, by the size of that state:
  *
- *   the streams' state    a new sequencer scans the log, as far as the last checkpoint of that state,
- *                         or all of it, if there is none
- *   a map                 another thread opens it from a checkpoint of all objects
- *   a store on disk       the next process opens it, and the map in it
+ *   stream state       a new sequencer scans the log back to the last checkpoint of that state,
+ *                      or the whole log if there is no checkpoint
+ *   a map              another thread opens the map from a checkpoint of all objects
+ *   a store on disk    the store is closed and reopened, and the map in it is opened
  */
 import { tmpdir } from 'node:os';
 import { untilDecided } from '../../../cli/run/whole-log.ts';
@@ -19,7 +19,7 @@ import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from '../objects/e
 
 const PAYLOAD_BYTES = 64;
 const STREAMS = 64;
-/** No log gets there: the housekeeper believes that it has written a checkpoint long ago. */
+/** A checkpoint position that no log reaches. It stops the housekeeper from writing checkpoints. */
 const NEVER = 2 ** 48;
 
 const parameters = {
@@ -31,8 +31,8 @@ const parameters = {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'recovery',
-  title: 'What is built anew from the log',
-  description: 'A sequencer by length of the log, a map from its checkpoint and from disk by keys.',
+  title: 'Rebuilding state from the log',
+  description: 'Time to rebuild a sequencer, and to open a map from a checkpoint and from disk.',
   parameters,
   async run({ logMib, entries, keys, rounds }, report) {
     const logBytes = logMib * MIB;
@@ -57,7 +57,9 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** Until the new one serves: no thread has died, so that this is the build and little else. */
+/**
+ * Times each replacement until the new sequencer serves. No thread dies, so the rebuild dominates the time.
+ */
 async function replaceSequencer(
   logBytes: number,
   entries: number,
@@ -68,7 +70,8 @@ async function replaceSequencer(
   if (!hasCheckpoints) bench.client.memory.sequencer.raiseCheckpointPosition(NEVER);
   const ids = Array.from({ length: STREAMS }, (_, stream) => stream + 1);
   const filled = fillLog(bench, PAYLOAD_BYTES, entries, ids);
-  if (filled < entries) throw new Error(`the log has room for all: ${filled} of ${entries}`);
+  if (filled < entries)
+    throw new Error(`the entries do not fit the log: filled=${filled}, entries=${entries}`);
   await untilDecided(bench.client.memory);
   const times: number[] = [];
   for (let round = 0; round < rounds; round++) {
@@ -97,7 +100,8 @@ async function openFromDisk(logBytes: number, elements: number): Promise<number>
   await using tango = await open(options);
   const found = await openObject(tango, 'map');
   const ms = performance.now() - startMs;
-  if (found !== elements) throw new Error(`all keys are there: ${found} of ${elements}`);
+  if (found !== elements)
+    throw new Error(`keys are missing after reopening: found=${found}, expected=${elements}`);
   return ms;
 }
 

@@ -1,11 +1,11 @@
 /**
- * How long it takes to seal all storage units, and then to install the next projection.
+ * Measures how long it takes to seal all storage units, and then to install the next projection.
  *
  *   client ── seal ──▶ unit 0, 1, … n ── answers ──▶ client ── projection ──▶ layout store
  *          └──────────── seal ────────────────────┘└──────── next projection ────────┘
  *
- * On the mailbox link all units are asked at once, as CORFU does; on the direct one the client seals them
- * itself, one after the other. Nothing else uses the log.
+ * On the mailbox link, the client sends all seals at once, as in CORFU. On the direct link, it seals the
+ * units itself, in sequence. The log is otherwise idle.
  */
 import { unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
@@ -26,9 +26,8 @@ const parameters = {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'seal',
-  title: 'Seals of all storage units',
-  description:
-    'Time to seal 4 to 32 units, by message and in memory, and until the projection after it.',
+  title: 'Sealing all storage units',
+  description: 'Time to seal 4 to 32 units on both links, and to install the next projection.',
   parameters,
   async run({ units, warmUp, rounds }, report) {
     for (const link of LINKS) {
@@ -77,7 +76,7 @@ function sealAll({ client, link }: BenchLog, units: number): void {
   link.drive(() => left === 0);
 }
 
-/** Rolls the seal forward: what is sealed already is sealed once more, which takes next to nothing. */
+/** Completes the reconfiguration. It seals the sealed units again, which costs almost nothing. */
 function installNext({ client, link }: BenchLog): void {
   const { epoch } = client.map;
   link.runSync(reconfigure(client, () => (client.map.epoch === epoch ? {} : undefined)));

@@ -1,22 +1,24 @@
-/** A thread of `waits` that works as each message says, and answers how long it waited at most. */
+/** A thread of the `waits` experiment. Executes each order and answers with a wait time. */
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
 
-/** Both are in milliseconds; an endless order ends with its thread. */
+/**
+ * `ms` and the answer are in milliseconds. An order with an infinite `ms` runs until the thread is killed.
+ */
 export interface WaitOrder {
   /**
-   * transact, transactSync: moves between accounts, answered with the longest time from the end of one to
-   * the end of the next. setSync, set: changes and reads nothing, answered with the first `get` after it.
+   * `transact` and `transactSync` make transfers between accounts; the answer is the longest time between
+   * two commits. `setSync` and `set` only write; the answer is the duration of the first `get` afterwards.
    */
   readonly by: 'transact' | 'transactSync' | 'setSync' | 'set';
   readonly ms: number;
 }
 
 export const ACCOUNTS = 'accounts';
-/** Few enough for threads to be in each other's way now and then. */
+/** Few enough that threads conflict occasionally. */
 const ACCOUNTS_COUNT = 1000;
-/** Primes, so that the threads go through the accounts out of step. */
+/** Prime strides, so that the threads do not visit the accounts in lockstep. */
 const [FROM_STEP, TO_STEP] = [7, 13];
 
 class Waiter {
@@ -75,7 +77,7 @@ async function longestUntil(endMs: number, call: () => Promise<unknown>): Promis
   return longestMs;
 }
 
-/** As longestUntil; apart from it, since an await between two calls lets other work of the thread in. */
+/** The blocking variant of `longestUntil`. An await between calls would let the thread do other work. */
 function longestUntilSync(endMs: number, call: () => unknown): number {
   let longestMs = 0;
   for (let lastMs = performance.now(); lastMs < endMs || longestMs === 0; ) {
@@ -87,11 +89,11 @@ function longestUntilSync(endMs: number, call: () => unknown): number {
   return longestMs;
 }
 
-  void serveOrders<WaitOrder>(async () => {
-    const tango = await attach(workerData as TangoHandle);
-    const waiter = new Waiter(tango, await tango.map(ACCOUNTS));
-    return {
-      run: (order) => waiter.run(order),
-      [Symbol.asyncDispose]: () => tango.close(),
-    };
-  });
+void serveOrders<WaitOrder>(async () => {
+  const tango = await attach(workerData as TangoHandle);
+  const waiter = new Waiter(tango, await tango.map(ACCOUNTS));
+  return {
+    run: (order) => waiter.run(order),
+    [Symbol.asyncDispose]: () => tango.close(),
+  };
+});

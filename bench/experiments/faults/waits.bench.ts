@@ -1,13 +1,13 @@
 /**
- * The longest waits: for a log to open, for a thread to join, for a read after much was
- * written, for a blocking transaction while the log is compacted, and for a transaction when a thread dies.
+ * Measures the longest waits: opening a log, joining it from a thread, the first read after many writes, a
+ * blocking transaction during compaction, and a transaction while a thread dies.
  *
- *   survivors    ── move · move ─ ─ ─ ─ ─ ─ ─ ─ ─ move · move ──▶ the longest gap of all of them
+ *   survivors    ── move · move ─ ─ ─ ─ ─ ─ ─ ─ ─ move · move ──▶ the longest gap of any survivor
  *   busy thread  ── move · move ─┤
  *   main thread              kill │
  *
- * With one more busy thread than there are cores the operating system takes threads off their cores for
- * tens of milliseconds. So each death stands beside as many stretches of the same length without one.
+ * With one more busy thread than cores, the operating system deschedules threads for tens of milliseconds.
+ * As a control, the experiment measures equally many periods of the same length without a kill.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -26,21 +26,23 @@ import { ACCOUNTS, type WaitOrder } from './waits-worker.ts';
 const WORKER = new URL('./waits-worker.js', import.meta.url);
 const JOINING_WORKER = new URL('./joining-worker.js', import.meta.url);
 const NANOSECONDS_PER_MS = 1e6;
-/** Not a goal: after that something hangs, however busy the machine is. */
+/** A generous deadline for recovery. If it expires, something hangs. */
 const WHOLE_MS_MAX = 30_000;
-/** Sequencer, two units, an idle one: each death is of one of them. */
+/**
+ * One thread each for the sequencer and two storage units, and an idle one, so that a kill hits one actor.
+ */
 const ACTOR_THREADS = 4;
-/** Beside the survivors: the owner, the busy thread, and its successor while it is being buried. */
+/** Slots in addition to the survivors: the owner, the busy thread, and its successor during the cleanup. */
 const OTHERS_ATTACHED = 8;
 
 const parameters = {
   rounds: { quick: 1, full: 4 },
-  /** Before a thread joins, and before a read. */
+  /** How long a thread writes before another thread joins or reads. */
   writingMs: { quick: 20, full: 1500 },
   smallLogKib: { quick: 512, full: 8192 },
   blockingMs: { quick: 50, full: 1500 },
   deaths: { quick: 1, full: 6 },
-  /** The stretch of time in which a death happens, after a quarter of it. */
+  /** The length of one measured period. The kill happens after a quarter of it. */
   deathMs: { quick: 60, full: 400 },
 } as const;
 
@@ -49,8 +51,7 @@ type Values = { readonly [Name in keyof typeof parameters]: number };
 export const experiment: Experiment<typeof parameters> = {
   name: 'waits',
   title: 'The longest waits',
-  description:
-    'Opening, joining, the first read, a blocking transaction, a death: the longest of each.',
+  description: 'The longest wait for opening, joining, a first read, a transaction and a failure.',
   parameters,
   async run(values, report) {
     await reportOpening(values, report);
@@ -62,7 +63,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** The median of the rounds, and the longest. */
+/** Builds a result from the median and the longest wait of the rounds. */
 function waitResult(name: string, waitsMs: readonly number[], parameters = {}): Result {
   const { median, max } = spreadOf(waitsMs.map((ms) => ms * NANOSECONDS_PER_MS));
   const details = { longest: max, count: waitsMs.length };
@@ -107,7 +108,7 @@ async function join({ handle }: Tango): Promise<Joined> {
   return joined;
 }
 
-/** Each kind has a log of its own: what the one before has left to compact is no part of it. */
+/** Each kind of write gets its own log, so that it does not pay for compacting the previous one's entries. */
 async function reportFirstGets({ rounds, writingMs: ms }: Values, report: Report): Promise<void> {
   for (const by of ['setSync', 'set'] as const) {
     await using tango = await open();
@@ -131,9 +132,9 @@ async function reportBlocking(values: Values, report: Report): Promise<void> {
   await using tango = await open({ logBytes: smallLogKib * 1024 });
   const longest = await blockInRounds(tango, values);
   report.add(waitResult('transactSync in a small log', longest, { logKib: smallLogKib }));
-  // AFTER the thread has closed: what it counted may not be in the sum before.
+  // Read AFTER the thread has closed, because its counts may not be published earlier.
   const { checkpoints } = tango.stats().all;
-  report.note(`Checkpoints written in the small log meanwhile: ${checkpoints}.`);
+  report.note(`Checkpoints written in the small log: ${checkpoints}.`);
 }
 
 async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): Promise<number[]> {
@@ -147,7 +148,7 @@ async function blockInRounds(tango: Tango, { rounds, blockingMs: ms }: Values): 
 
 type Death = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
 
-/** By what happens in a stretch of time. */
+/** The failures to inject, by their name in the results. */
 const DEATHS: Readonly<Record<string, Death>> = {
   'nobody dies': async () => {},
   'a client dies': (_tango, _memory, busy) => busy.end(),
@@ -164,17 +165,17 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const handles = Array.from({ length: cores }, () => tango.handle);
   await using survivors = await RoundThreads.start<WaitOrder>(WORKER, handles);
   const orders = handles.map((): WaitOrder => ({ by: 'transact', ms: deathMs }));
-  // The code is compiled before the first death.
+  // Warm up the code before the first kill.
   await survivors.ask(orders);
   const gaps = new Map(Object.keys(DEATHS).map((name) => [name, [] as number[]]));
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
   for (let death = 0; death < deaths; death++) {
-    // In turn: the machine may change its pace in between.
+    // Interleave the kinds of failure, because the speed of the machine may drift.
     for (const [name, die] of Object.entries(DEATHS)) {
       const lateMs = performance.now() + WHOLE_MS_MAX;
       await untilWhole(memory, () => performance.now() > lateMs);
-      // What a death has to have copied is the same each time.
+      // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
       const longest = survivors.ask(orders);
@@ -190,7 +191,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   }
 }
 
-/** A thread that moves money until it is ended, in the middle of whatever it does. */
+/** A thread that makes transfers and can be killed at any point. */
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
   #thread: OrderThread<WaitOrder, number> | undefined;
@@ -199,7 +200,7 @@ class BusyThread implements AsyncDisposable {
     this.#tango = tango;
   }
 
-  /** Resolves once it has been told to work for `ms` milliseconds. */
+  /** Starts the thread if necessary and orders it to work for `ms`. Does not wait for the work to finish. */
   async begin(ms: number): Promise<void> {
     this.#thread ??= await OrderThread.start(WORKER, this.#tango.handle);
     // The answer is not needed, and the order is rejected if the thread is killed.

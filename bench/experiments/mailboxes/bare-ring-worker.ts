@@ -1,4 +1,4 @@
-/** The other thread of bare-ring.ts: answers each record with one of the agreed size. */
+/** The worker of bare-ring.ts. Answers each record with a record of the configured size. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import {
   MailboxReceiver,
@@ -24,11 +24,11 @@ function run({ buffer, ringWords, requestWords, answerWords }: RingTask, port: M
     }
     for (let word = 1; word < requestWords; word++) sum = (sum + words[index + word]) | 0;
     const answer = sender.claim(answerWords);
-    if (answer === NO_RECORD) throw new Error('a window fits the ring');
+    if (answer === NO_RECORD) throw new Error('the window does not fit the ring');
     for (let word = 1; word < answerWords; word++) words[answer + word] = sum;
     waiting++;
   }
 }
 
-// Null in the main thread, which has no business here.
+// `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) run(workerData as RingTask, parentPort);

@@ -1,6 +1,6 @@
 /**
- * Round trips through two bare mailboxes with a window of them under way: the limit of every
- * request to another thread. No record is looked at, nothing is decided.
+ * Measures round trips through two bare mailboxes, with a window of them in flight. The worker does not
+ * interpret the records, so this is the upper limit for any request to another thread.
  *
  *   this thread ── records ──▶ [ mailbox ] ──▶ worker
  *        ▲                                       │ one answer each
@@ -24,12 +24,12 @@ const WORKER = new URL(
   `./bare-ring-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** As the log has them. */
+/** The ring size that the log uses. */
 const RING_WORDS = 32 * 1024;
-/** Records after which both sides show what they sent, as the hosts of actors do. */
+/** Both sides publish after this many records, as the host threads of actors do. */
 export const PUBLISH_EVERY = 16;
 
-/** Words of a record there and of its answer, lengths included. */
+/** The sizes of a request and of its answer in words, including the length word. */
 export interface RingRecords {
   readonly requestWords: number;
   readonly answerWords: number;
@@ -55,7 +55,7 @@ export class BareRing implements AsyncDisposable {
     this.#requestWords = requestWords;
   }
 
-  /** Resolves once the other thread listens. */
+  /** Resolves when the worker is ready. */
   static async start(records: RingRecords): Promise<BareRing> {
     const buffer = new SharedArrayBuffer(2 * mailboxBytesFor(RING_WORDS));
     const task: RingTask = { ...records, buffer, ringWords: RING_WORDS };
@@ -64,7 +64,7 @@ export class BareRing implements AsyncDisposable {
     return new BareRing(worker, task);
   }
 
-  /** Makes `count` round trips, `window` at once. Blocks, spinning. */
+  /** Makes `count` round trips with `window` in flight. Blocks by spinning. */
   roundTrips(count: number, window: number): number {
     const receiver = this.#receiver;
     const sender = this.#sender;
@@ -96,18 +96,18 @@ export class BareRing implements AsyncDisposable {
   #send(): void {
     const { words } = this.#sender;
     const index = this.#sender.claim(this.#requestWords);
-    if (index === NO_RECORD) throw new Error('a window fits the ring');
+    if (index === NO_RECORD) throw new Error('the window does not fit the ring');
     const number = this.#number++ | 0;
     for (let word = 1; word < this.#requestWords; word++) words[index + word] = number;
   }
 }
 
-/** Records of a request and a reply without further words. */
+/** The sizes of a request and a reply that consist of a header only. */
 export const PLAIN_RECORDS: RingRecords = { requestWords: 7, answerWords: 7 };
 
 /**
- * Round trips a second of the best round; `perRound` of them in each. Two spinning threads fall in
- * and out of step, and a limit is what they reach in step.
+ * Resolves to the round trips per second of the best round, with `perRound` round trips per round. Two
+ * spinning threads drift in and out of step, and the limit is their rate while they are in step.
  */
 export async function ringRate(
   records: RingRecords,
@@ -118,10 +118,13 @@ export async function ringRate(
   return (await measureRate(() => ring.roundTrips(perRound, window), rounds)).max;
 }
 
-/** The two threads of one start can be four times as far apart as those of the next. */
+/** The latency between two threads can differ fourfold from one thread start to the next. */
 const LATENCY_STARTS = 3;
 
-/** Latency of `trips` round trips in a row, `count` times: the best of three starts. */
+/**
+ * Records `count` latencies of `trips` consecutive round trips, and returns the best of three thread
+ * starts.
+ */
 export async function ringLatency(trips: number, count: number): Promise<Histogram> {
   const each = Math.ceil(count / LATENCY_STARTS);
   let best = await latencyOfOneStart(trips, each);

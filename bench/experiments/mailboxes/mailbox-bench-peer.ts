@@ -1,7 +1,4 @@
-/**
- * The other thread of the mailbox experiments, seen from the main thread, and what the two of them
- * have agreed on.
- */
+/** Starts the worker of the mailbox experiments, and defines the protocol between it and the main thread. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -20,11 +17,11 @@ const WORKER = new URL(
   `./mailbox-bench-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** Longer than anything that still works; a thread that died is noticed by it. */
+/** A generous deadline for the other thread. If it expires, that thread has died. */
 export const LATEST_MS = 10_000;
 const SPINS_PER_LOOK = 100_000;
 
-/** How the two threads talk, and whether the other one answers all or only the last. */
+/** The transport, and whether the worker answers every record (echo) or only the last of a round (sink). */
 export type PeerMode =
   | 'mailbox sink'
   | 'mailbox echo'
@@ -34,18 +31,18 @@ export type PeerMode =
 
 export interface PeerTask {
   readonly mode: PeerMode;
-  /** Mailbox there · mailbox back · baton. */
+  /** Contains the outgoing mailbox, the return mailbox and the baton, in that order. */
   readonly buffer: SharedArrayBuffer;
   readonly ringWords: number;
 }
 
-/** Words of a record, its length included. */
+/** The size of a record in words, including the length word. */
 export const RECORD_WORDS = 8;
-/** The word of a record that says what it is. */
+/** The index of the word that holds a record's kind. */
 export const KIND_WORD = 1;
 export const RecordKind = { USUAL: 0, LAST: 1 } as const;
 
-/** What postMessage carries in place of a record: as many numbers. */
+/** The postMessage equivalent of a record, with the same number of fields. */
 export interface SmallMessage {
   readonly kind: number;
   readonly position: number;
@@ -56,7 +53,7 @@ export interface SmallMessage {
   readonly second: number;
 }
 
-/** Byte offsets in the buffer of a task. */
+/** Byte offsets within `PeerTask.buffer`. */
 export const THERE_OFFSET = 0;
 
 export function backOffset(ringWords: number): number {
@@ -72,11 +69,11 @@ export interface Peer extends AsyncDisposable {
   readonly words: Int32Array;
   readonly sender: MailboxSender;
   readonly receiver: MailboxReceiver;
-  /** Index in `words`. */
+  /** The baton's index in `words`. */
   readonly baton: number;
 }
 
-/** Starts the other thread; resolves once it listens. */
+/** Starts the worker and resolves when it is ready. */
 export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer> {
   const buffer = new SharedArrayBuffer(batonOffset(ringWords) + BATON_BYTES);
   const task: PeerTask = { mode, buffer, ringWords };
@@ -95,7 +92,7 @@ export async function startPeer(mode: PeerMode, ringWords: number): Promise<Peer
   };
 }
 
-/** Round trips of postMessage with a message as small as a record. */
+/** Records the latency of postMessage round trips with a message the size of a record. */
 export async function pingMessages(
   { worker }: Pick<Peer, 'worker'>,
   histogram: Histogram,
@@ -109,12 +106,12 @@ export async function pingMessages(
   });
 }
 
-/** The index of the next record. Blocks, spinning; throws after ten seconds without one. */
+/** Spins until a record arrives and returns its index. Throws after ten seconds. */
 export function spinForRecord(receiver: MailboxReceiver): number {
   return spinUntil(() => receiver.next());
 }
 
-/** The index of a claimed record. Blocks, spinning, while the ring is full. */
+/** Spins until the ring has space, and returns the index of the claimed record. */
 export function spinForRoom(sender: MailboxSender): number {
   return spinUntil(() => sender.claim(RECORD_WORDS));
 }
@@ -128,6 +125,7 @@ function spinUntil(attempt: () => number): number {
     }
     const now = performance.now();
     if (latest === 0) latest = now + LATEST_MS;
-    else if (now > latest) throw new Error(`the other thread was expected within ${LATEST_MS} ms`);
+    else if (now > latest)
+      throw new Error(`the other thread did not respond within ${LATEST_MS} ms`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The other thread of the mailbox experiments. A sink swallows what comes and answers the last of
- * each round with the number of records it saw; an echo answers everything at once. It runs until
- * it is terminated.
+ * The worker of the mailbox experiments. As a sink, it consumes records and answers the last record of each
+ * round with the number that it received. As an echo, it answers every record immediately. It runs until it
+ * is terminated.
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { Baton } from '../../../shared-memory/baton.ts';
@@ -94,5 +94,5 @@ function echoBaton(baton: Baton): void {
   }
 }
 
-// Null in the main thread, which has no business here.
+// `parentPort` is null if the main thread imports this file.
 if (parentPort !== null) run(workerData as PeerTask, parentPort);

@@ -1,11 +1,11 @@
 /**
- * How many records a second one thread can send to one other thread.
+ * Measures how many records per second one thread can send to another.
  *
  *   main thread ── 8-word records ──▶ [ mailbox ] ──▶ worker
  *        ▲                                              │
  *        └───────── one answer per round ◀──────────────┘
  *
- * Beside it the same numbers as objects through postMessage, one at a time and in arrays.
+ * For comparison, it sends the same numbers as objects through postMessage, singly and in arrays.
  */
 import { once } from 'node:events';
 import type { Experiment, ParameterValues } from '../../harness/experiment.ts';
@@ -26,7 +26,7 @@ const UNIT = 'records/s';
 const parameters = {
   ringWords: { quick: 64 * 1024, full: 64 * 1024 },
   batches: { quick: [1, 16, 256], full: [1, 16, 256] },
-  // Fewer records would measure the interpreter: with both cores spinning the compiler comes late.
+  // With fewer records, most would run in the interpreter: V8 compiles late while both cores are spinning.
   records: { quick: 50_000, full: 4_000_000 },
   messages: { quick: 1_024, full: 204_800 },
   warmUp: { quick: 1, full: 3 },
@@ -38,7 +38,7 @@ type Values = ParameterValues<typeof parameters>;
 export const experiment: Experiment<typeof parameters> = {
   name: 'one-to-one-mailbox-throughput',
   title: 'Records from one thread to another',
-  description: 'A mailbox that publishes batches of records, beside postMessage of the same.',
+  description: 'Throughput of a mailbox by batch size, compared with postMessage.',
   parameters,
   async run(values, report) {
     for (const batch of values.batches) {
@@ -47,7 +47,7 @@ export const experiment: Experiment<typeof parameters> = {
       report.add(rateResult('mailbox', UNIT, rate, { batch }));
       report.add(rateResult('postMessage', UNIT, messages, { batch }));
       const times = (rate.median / messages.median).toFixed(1);
-      report.note(`In batches of ${batch} a mailbox carries ${times} times what postMessage does.`);
+      report.note(`In batches of ${batch}, a mailbox is ${times} times as fast as postMessage.`);
     }
   },
 };
@@ -57,12 +57,12 @@ async function mailboxRate(values: Values, batch: number): Promise<Rate> {
   return await measureRate(() => sendRecords(peer, values.records, batch), values);
 }
 
-/** Sends `count` records and waits, spinning, until the worker has seen them all. */
+/** Sends `count` records and spins until the worker has received all of them. */
 function sendRecords({ words, sender, receiver }: Peer, count: number, batch: number): number {
   for (let number = 1; number <= count; number++) {
     let index = sender.claim(RECORD_WORDS);
     if (index < 0) {
-      // What is claimed and not shown cannot be consumed: publish before waiting for room.
+      // Publish BEFORE waiting for space, because the worker cannot consume unpublished records.
       sender.publish();
       index = spinForRoom(sender);
     }
@@ -105,6 +105,6 @@ function messageOf(number: number, isLast: boolean): SmallMessage {
 }
 
 function checked(seen: number, count: number): number {
-  if (seen !== count) throw new Error(`all records arrive: sent=${count}, seen=${seen}`);
+  if (seen !== count) throw new Error(`records were lost: sent=${count}, received=${seen}`);
   return count;
 }

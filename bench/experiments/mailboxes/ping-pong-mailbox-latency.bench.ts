@@ -1,12 +1,12 @@
 /**
- * How long it takes to ask another thread something and have the answer.
+ * Measures the latency of a round trip to another thread.
  *
- *   main thread ── record ──▶ [ mailbox there ] ──▶ worker
- *        ▲                                            │ at once
- *        └── record ◀── [ mailbox back ] ◀────────────┘
+ *   main thread ── record ──▶ [ outgoing mailbox ] ──▶ worker
+ *        ▲                                               │ answers immediately
+ *        └── record ◀── [ return mailbox ] ◀─────────────┘
  *
- * Both threads spin. Beside it the same over postMessage, and a hand-off where both threads sleep
- * in between: what one wake-up each way costs.
+ * Both threads spin. For comparison, it measures postMessage, and a hand-off in which both threads sleep,
+ * which shows the cost of one wake-up in each direction.
  */
 import { Baton } from '../../../shared-memory/baton.ts';
 import type { Histogram } from '../../../shared-memory/histogram.ts';
@@ -34,8 +34,8 @@ const parameters = {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'ping-pong-mailbox-latency',
-  title: 'A question to another thread and its answer',
-  description: 'Round trips over two mailboxes, over postMessage, and by waking each other.',
+  title: 'Round trips to another thread',
+  description: 'Round-trip latency of two mailboxes, of postMessage, and of wait and notify.',
   parameters,
   async run(values, report) {
     const { ringWords, mailboxRoundTrips, messageRoundTrips, batonRoundTrips } = values;
@@ -63,7 +63,8 @@ function pingMailbox({ words, sender, receiver }: Peer, histogram: Histogram, co
     for (let word = KIND_WORD + 1; word < RECORD_WORDS; word++) words[index + word] = number;
     sender.publish();
     const answer = spinForRecord(receiver);
-    if (words[answer + RECORD_WORDS - 1] !== number++) throw new Error('an echo is what was sent');
+    if (words[answer + RECORD_WORDS - 1] !== number++)
+      throw new Error('the echo differs from the sent record');
     receiver.release();
   });
 }

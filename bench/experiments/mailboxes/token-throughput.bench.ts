@@ -1,14 +1,14 @@
 /**
- * How many positions a second the sequencer hands out to one client.
+ * Measures how many positions per second the sequencer grants to one client.
  *
  *   main thread: client ── SEQUENCER_NEXT + stream ids ──▶ [ mailbox ] ──▶ actor thread: sequencer
  *        ▲                                                        │
  *        └────────── SEQUENCER_GRANTED + stream headers ◀─────────┘
  *
- * A window of requests is under way; nothing is written. On the direct link the client takes the
- * sequencer's step itself, one token after the other, as a direct append does; no message is sent.
- * The limit of both: records of the same sizes through two bare mailboxes. What was granted is
- * trimmed at the end of each round, within the measured time, since the log is finite.
+ * A window of requests is in flight, and nothing is written. On the direct link, the client runs the
+ * sequencer's step itself for one token at a time, as a direct append does, and sends no messages. The
+ * limit for both links is the rate of records of the same sizes through two bare mailboxes. The log is
+ * finite, so the granted positions are trimmed at the end of each round, within the measured time.
  */
 import { Message, MessageType } from '../../../actors/message.ts';
 import { MESSAGE_HEADER_WORDS } from '../../../actors/message-codec.ts';
@@ -22,7 +22,7 @@ import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { ringRate } from './bare-ring.ts';
 
-/** Positions that are granted and never written stay holes. */
+/** A fill delay so long that the unwritten positions stay holes. */
 const NO_FILLING_MS = 3_600_000;
 
 const parameters = {
@@ -36,8 +36,9 @@ const parameters = {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'token-throughput',
-  title: 'Positions handed out by the sequencer',
-  description: 'Tokens for entries of 0, 1 and 4 streams on both links, beside bare mailboxes.',
+  title: 'Positions granted by the sequencer',
+  description:
+    'Tokens for entries of 0, 1 and 4 streams on both links, compared with bare mailboxes.',
   parameters,
   async run(values, report) {
     const { logMib, window, tokens } = values;
@@ -69,13 +70,16 @@ function takeTokens(bench: BenchLog, count: number, window: number, streams: num
   tokens.begin(window);
   bench.link.drive(() => tokens.isOver);
   if (tokens.refusal !== SlotOutcome.OK) {
-    throw new Error(`every token is granted: outcome=${tokens.refusal}`);
+    throw new Error(`the sequencer rejected a token request: outcome=${tokens.refusal}`);
   }
   trimEverything(bench);
   return count;
 }
 
-/** Each token in a flight of its own: a client that seals the sequencer waits for one at most. */
+/**
+ * Requests each token in a separate flight, so that a client that seals the sequencer waits for at most
+ * one.
+ */
 function takeTokensHere(bench: BenchLog, count: number, streams: readonly number[]): number {
   const { client } = bench;
   const { sequencer } = client.oneSided;
@@ -84,10 +88,10 @@ function takeTokensHere(bench: BenchLog, count: number, streams: readonly number
   for (let token = 0; token < count; token++) {
     client.enter();
     sequencer.serve(fillRequest(request, client, streams), reply);
-    // Now and then the housekeeper looks at the stream state.
+    // Retry if the housekeeper is reading the stream state, which it does occasionally.
     if (reply.outcome === SEQUENCER_BUSY) token--;
     else if (reply.outcome !== SlotOutcome.OK) {
-      throw new Error(`every token is granted: outcome=${reply.outcome}`);
+      throw new Error(`the sequencer rejected a token request: outcome=${reply.outcome}`);
     }
     client.exit();
   }
@@ -105,7 +109,7 @@ function fillRequest(request: Message, { map }: LogClient, streams: readonly num
   return request;
 }
 
-/** Each grant asks for the next one. */
+/** Maintains a window of token requests: each grant triggers the next request. */
 class TokenWindow implements RequestHandler {
   refusal: number = SlotOutcome.OK;
   readonly #client: LogClient;

@@ -1,13 +1,16 @@
 /**
- * How many calls a second namespaces take, as TangoZK's (Tango, section 6.3), beside ZooKeeper.
+ * Measures the call rates of namespaces, as the paper does for TangoZK (Tango, section 6.3), and compares
+ * them with ZooKeeper.
  *
- *   thread 0 ── create, set, get, exists, children, multi ──▶ a namespace of its own
- *   thread 1 ── the same ──▶ another one                      and a node that is moved between two
+ *   thread 0 ── create, set, get, exists, children, multi ──▶ its own namespace
+ *   thread 1 ── the same ──▶ another namespace                and moves a node between two shared ones
  *
- * The paper: some 200,000 transactions a second of 18 clients with independent namespaces, some
- * 20,000 moves. A server of ZooKeeper 3.8 is started for it, in memory and without syncing, where
- * there is one; its threads are sessions, with as many requests under way. Calls that block stand
- * beside one awaited at a time.
+ * The paper reports about 200,000 transactions per second for 18 clients with independent namespaces, and
+ * about 20,000 moves. If ZooKeeper 3.8 is installed, a server is started in memory without syncing. Each
+ * thread then has one session, with the same number of requests in flight. Blocking calls are compared with
+ * ZooKeeper calls that are awaited one at a time.
+ *
+ * This is not a workload, because each round of creates must be undone before the next round.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -32,7 +35,7 @@ const parameters = {
   windows: { quick: [0, 64], full: [0, 1, 64] },
   roundMs: { quick: 3, full: 200 },
   events: { quick: 5, full: 1000 },
-  /** A server on a young virtual machine is slow. */
+  /** A newly started JVM is slow, so the server needs a long warm-up. */
   zookeeperWarmUpMs: { quick: 0, full: 5000 },
   warmUp: { quick: 0, full: 1 },
   rounds: { quick: 1, full: 3 },
@@ -52,16 +55,17 @@ interface Measurement {
 }
 
 interface Measured {
-  /** By call, threads and window. */
+  /** Keyed by call, thread count and window. */
   readonly calls: ReadonlyMap<string, Measurement>;
-  /** Milliseconds each. */
+  /** The latency of each watch event, in milliseconds. */
   readonly events: readonly number[];
 }
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'namespace',
-  title: 'Namespaces, moves between them, watches',
-  description: 'TangoZK: calls of 1 and 2 threads, moves, watch events, beside ZooKeeper 3.8.',
+  title: 'Namespace calls, moves and watches',
+  description:
+    'TangoZK: calls of 1 and 2 threads, moves and watch events, compared with ZooKeeper.',
   parameters,
   async run(values, report) {
     const ours = await measureOurs(values);
@@ -75,8 +79,8 @@ export const experiment: Experiment<typeof parameters> = {
     }
     report.add(eventsResult(ours, theirs));
     report.note(
-      'The paper, 18 clients: some 200,000 transactions/s in independent namespaces, ' +
-        'some 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
+      'The paper, 18 clients: about 200,000 transactions/s in independent namespaces, and ' +
+        'about 20,000 atomic moves/s between two (Tango, section 6.3). ZooKeeper has no such move.',
     );
   },
 };
@@ -102,13 +106,13 @@ async function measureZooKeeper(
   const found = findZooKeeper();
   if ('missing' in found) {
     report.note(
-      `Not beside ZooKeeper: ${found.missing}. bench/peers/zookeeper.sh and npm ci --prefix ` +
-        'bench/peers bring both; TANGOLOG_ZOOKEEPER names a folder of its jars.',
+      `ZooKeeper is skipped: ${found.missing}. To install it, run bench/peers/zookeeper.sh and ` +
+        'npm ci --prefix bench/peers. TANGOLOG_ZOOKEEPER can name a folder with its jars.',
     );
     return undefined;
   }
   report.note(
-    `ZooKeeper from ${found.jars}, one server in memory that syncs nothing, with a client in each thread.`,
+    `ZooKeeper from ${found.jars}: one server in memory that never syncs, and one client per thread.`,
   );
   await using server = await ZooKeeperServer.start(found.jars);
   const where = { store: ZOOKEEPER, port: server.port } as const;
@@ -129,7 +133,7 @@ async function measureAt(
   const warmUp = { what: 'call', call: 'set', ms: warmUpMs, window: 64 } as const;
   if (warmUpMs > 0) await threads.ask(places.map(() => warmUp));
   const measured = await measureCalls(threads, plan, calls);
-  // The first thread sets what this one watches.
+  // The first worker sets the node, and this thread watches it.
   await using client = await openNodes(places[0]);
   return { calls: measured, events: await measureEvents(threads, client, plan.events, set) };
 }
@@ -144,7 +148,7 @@ async function measureCalls(
   for (const call of calls) {
     for (const count of plan.threads) {
       for (const window of plan.windows) {
-        // A node is moved to and fro, one time after the other.
+        // One node is moved back and forth, so moves cannot be concurrent.
         if (call === MOVE && window > 1) continue;
         const orders = Array.from(
           { length: count },

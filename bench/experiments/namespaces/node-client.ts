@@ -1,21 +1,21 @@
-/** What namespaces are measured by: calls of one thread in a tree of its own. */
+/** The interface that the `namespace` experiment uses for both stores. Each thread works in its own tree. */
 
-/** Of both. */
+/** The calls that both tangolog and ZooKeeper support. */
 export const NODE_CALLS = ['create', 'set', 'get', 'exists', 'children', 'multi of 2'] as const;
 export type NodeCall = (typeof NODE_CALLS)[number] | 'move';
 
-/** `number`: of the call. */
+/** The functions that make each call. `number` is the call's sequence number. */
 export type NodeCalls = { readonly [C in NodeCall]?: (number: number) => unknown };
 
-/** Nodes that calls go through, one after the other. */
+/** The number of nodes that the calls cycle through. */
 const NODES = 100;
-/** Of the node whose children are listed. */
+/** The number of children of the node that `children` lists. */
 const CHILDREN = 10;
-/** Of each node. */
+/** The size of each node's data. */
 export const DATA_BYTES = 100;
 export const WATCHED = '/watched';
 
-/** Of the call of that number; `set` in `multi of 2` also sets the next one. */
+/** Returns the path for a call's sequence number. `multi of 2` also sets the next node. */
 export function nodeOf(number: number): string {
   return `/node-${number % NODES}`;
 }
@@ -34,16 +34,18 @@ export function initialPaths(): string[] {
 export interface NodeClient extends AsyncDisposable {
   readonly blocking: NodeCalls;
   readonly awaited: NodeCalls;
-  /** Makes the tree. */
+  /** Creates the initial tree. */
   prepare(): Promise<void>;
-  /** Deletes what `create` has created, that number of nodes. */
+  /** Deletes the `created` nodes that the last round of `create` calls added. */
   clear(created: number): Promise<void>;
   setWatched(): Promise<void>;
-  /** Once it resolves, the next change of the watched node will be told: `changed` resolves to when. */
+  /**
+   * Resolves when a watch is set. `changed` then resolves to the time at which the next change is reported.
+   */
   watched(): Promise<{ readonly changed: Promise<number> }>;
 }
 
-/** Nanoseconds; of all threads the same clock. */
+/** Returns the time in nanoseconds, on a clock that all threads share. */
 export function now(): number {
   return Number(process.hrtime.bigint());
 }

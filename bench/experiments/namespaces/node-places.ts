@@ -1,4 +1,4 @@
-/** Where the namespaces of one measurement are, and what a thread does there in one round. */
+/** Connects a thread of the `namespace` experiment to its store, and executes its orders. */
 import type { TangoHandle } from '../../../index.ts';
 import { callFor, callForSync } from '../../harness/timed-calls.ts';
 import { type NodeCall, type NodeClient, now } from './node-client.ts';
@@ -7,21 +7,21 @@ import { ZooKeeperNodes } from './zookeeper-nodes.ts';
 
 export const ZOOKEEPER = 'zookeeper';
 
-/** Structured-cloneable. */
+/** The `workerData` of a thread. */
 export interface NodePlace {
   readonly where:
     | { readonly store: 'tangolog'; readonly handle: TangoHandle }
     | { readonly store: typeof ZOOKEEPER; readonly port: number };
   readonly thread: number;
-  /** One number: when the watched node was set, in nanoseconds. */
+  /** Holds one number: the time at which the watched node was set, in nanoseconds. */
   readonly set: SharedArrayBuffer;
 }
 
 export type NodeOrder =
   | { readonly what: 'prepare' }
-  /** Answered with how many. `window` 0: calls that block. */
+  /** Makes calls for `ms`, and answers with their number. A `window` of 0 selects blocking calls. */
   | { readonly what: 'call'; readonly call: NodeCall; readonly ms: number; readonly window: number }
-  /** What the last round has created. */
+  /** Deletes the nodes that the last round created. */
   | { readonly what: 'clear' }
   | { readonly what: 'set watched' };
 
@@ -50,7 +50,7 @@ export class NodeLoad {
         this.#created = 0;
         return 0;
       case 'set watched':
-        // BEFORE the set: the thread that watches reads this.
+        // Store the time BEFORE the set, because the watching thread reads it when the event arrives.
         this.#set[0] = now();
         await this.#client.setWatched();
         return 1;
@@ -63,7 +63,7 @@ export class NodeLoad {
     const { blocking, awaited } = this.#client;
     const now = blocking[call];
     const asked = awaited[call];
-    if (asked === undefined) throw new Error(`the store has no such call: ${call}`);
+    if (asked === undefined) throw new Error(`the store does not support the call: call=${call}`);
     const calls =
       window === 0 && now !== undefined
         ? callForSync({ ms }, now)

@@ -1,4 +1,7 @@
-/** Namespaces of tangolog, on the direct link: one for each thread, and two between which nodes are moved. */
+/**
+ * The tangolog client, on the direct link. Each thread has its own namespace, and two more are used for
+ * moves.
+ */
 import { attach, type Tango, type TangoHandle, type TangoNamespace } from '../../../index.ts';
 import { callFor } from '../../harness/timed-calls.ts';
 import {
@@ -92,7 +95,7 @@ export class TangoNodes implements NodeClient {
     return this.#sides[this.#side];
   }
 
-  /** To and fro. */
+  /** Returns the target of a move, which becomes the source of the next move. */
   #to(): Namespace {
     this.#side = 1 - this.#side;
     return this.#sides[this.#side];

@@ -1,6 +1,12 @@
-/** ZooKeeper by a client for Node: a session of each thread, and a tree of its own below a node. */
+/** The ZooKeeper client. Each thread has its own session and its own subtree. */
 import { callFor } from '../../harness/timed-calls.ts';
-import { ANY_VERSION, connectZooKeeper, disconnectZooKeeper, request, type ZooKeeperClient } from '../../stores/zookeeper-client.ts';
+import {
+  ANY_VERSION,
+  connectZooKeeper,
+  disconnectZooKeeper,
+  request,
+  type ZooKeeperClient,
+} from '../../stores/zookeeper-client.ts';
 import {
   childOf,
   DATA_BYTES,
@@ -16,7 +22,7 @@ const DATA = Buffer.alloc(DATA_BYTES, 1);
 const AT_ONCE = 64;
 
 export class ZooKeeperNodes implements NodeClient {
-  /** An answer needs a turn of the event loop. */
+  /** There are no blocking calls, because a reply arrives through the event loop. */
   readonly blocking: NodeCalls = {};
   readonly awaited: NodeCalls;
   readonly #client: ZooKeeperClient;
@@ -67,7 +73,7 @@ export class ZooKeeperNodes implements NodeClient {
     await request((done) => this.#client.setData(this.#path(WATCHED), DATA, ANY_VERSION, done));
   }
 
-  /** A watch is for one time: it is set again by the next read. */
+  /** A ZooKeeper watch fires only once, so each call sets a new watch with a read. */
   async watched(): Promise<{ changed: Promise<number> }> {
     let tell: (at: number) => void = () => {};
     const changed = new Promise<number>((resolve) => {
@@ -89,4 +95,3 @@ export class ZooKeeperNodes implements NodeClient {
     return this.#path(nodeOf(number));
   }
 }
-

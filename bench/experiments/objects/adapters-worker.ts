@@ -1,4 +1,4 @@
-/** An Express server with its browsers, and a profile of where their thread spends its time. */
+/** Runs an Express server and simulated browsers in one thread, and profiles that thread. */
 import { once } from 'node:events';
 import type { Profiler } from 'node:inspector';
 import { Session } from 'node:inspector/promises';
@@ -12,18 +12,18 @@ import { attach, type Tango } from '../../../index.ts';
 export type Use = 'both' | 'sessions' | 'rate limit';
 export type Samples = Record<'adapter' | 'package' | 'collector' | 'other', number>;
 
-/** Of each thread; each has one request under way. */
+/** Browsers per thread. Each has one request in flight. */
 const BROWSERS = 16;
 const HOUR_MS = 3_600_000;
 const ROOT = new URL('../../../', import.meta.url).href;
 
-// They are no dependencies of the installed package.
+// Loaded with require(), because these are not dependencies of the published package.
 const require = createRequire(import.meta.url);
 const express: typeof import('express') = require('express');
 const { rateLimit }: typeof import('express-rate-limit') = require('express-rate-limit');
 const session: typeof import('express-session') = require('express-session');
 
-/** Resolves to its port. */
+/** Starts the server and resolves to its port. */
 async function serve(tango: Tango, use: Use): Promise<number> {
   const app = express().set('trust proxy', 1);
   if (use !== 'sessions')
@@ -50,14 +50,17 @@ async function browse(port: number, browser: number, requests: number): Promise<
     socket.write(`${head}\r\ncookie: ${cookie}\r\n\r\n`);
     for (let answer = ''; !answer.endsWith('!'); ) {
       answer += (await once(socket, 'data'))[0];
-      if (!answer.startsWith('HTTP/1.1 200')) throw new Error(`a request has failed: ${answer}`);
+      if (!answer.startsWith('HTTP/1.1 200')) throw new Error(`a request failed: ${answer}`);
       cookie ||= /Set-Cookie: ([^;]*)/.exec(answer)?.[1] ?? '';
     }
   }
   socket.destroy();
 }
 
-/** undefined: the function counts for its caller. What Express and HTTP do for a package does not. */
+/**
+ * Attributes a profile node. Returns undefined if the node counts for its caller. Time in Express and in
+ * the HTTP stack counts as `other`, even if a middleware called it.
+ */
 function ownerOf({
   callFrame: { url, functionName },
 }: Profiler.ProfileNode): keyof Samples | undefined {
@@ -80,7 +83,7 @@ function samplesOf({ nodes }: Profiler.Profile): Samples {
   return samples;
 }
 
-/** Each message is a number of requests, and is answered with their samples. */
+/** Each message is a number of requests to make. The answer is the profile samples of those requests. */
 async function main(): Promise<void> {
   const port = await serve(await attach(workerData.handle), workerData.use);
   const profiler = new Session();

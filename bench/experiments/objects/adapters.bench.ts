@@ -1,6 +1,6 @@
 /**
- * The time of the stores for Express beside that of their packages, by profiles of servers under load. Every
- * request is counted, and changes its session.
+ * Profiles Express servers under load to compare the time spent in tangolog's adapters with the time spent
+ * in the middleware that uses them. Every request is rate-limited and changes its session.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -15,19 +15,22 @@ const PACKAGES = ['express', 'express-rate-limit', 'express-session'];
 const parameters = {
   uses: { quick: ['both'], full: ['both', 'sessions', 'rate limit'] },
   threads: { quick: 1, full: 8 },
-  /** Of each thread: first cold, then warm. */
+  /** Requests per thread in the cold phase and in the warm phase. */
   requests: { quick: [160], full: [4800, 3200] },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'adapters',
-  title: 'Adapters within their packages',
-  description: "The part of a server's time that the stores for Express take, and their packages.",
+  title: 'Overhead of the Express adapters',
+  description:
+    "The share of a server's time spent in the Express adapters and in their middleware.",
   parameters,
   async run({ uses, threads, requests }, report) {
     if (!PACKAGES.every(isInstalled)) return report.note(`It needs ${PACKAGES.join(', ')}.`);
     noteTurns(report, threads);
-    report.note("The adapter's time includes the log, and playing each change in every thread.");
+    report.note(
+      "The adapter's time includes the log, and the playback of each change in every thread.",
+    );
     for (const use of uses) {
       for (const [phase, all] of (await profiles(use, threads, requests)).entries()) {
         const total = all.flatMap(Object.values).reduce((sum, one) => sum + one, 0);
@@ -46,7 +49,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** For each phase, those of each thread. */
+/** Resolves to the samples of each phase, by thread. */
 async function profiles(
   use: Use,
   threads: number,

@@ -1,7 +1,7 @@
 /**
- * A log that processes share through etcd, on the loopback of this machine. Sets of a map, beside plain etcd
- * transactions that put as many bytes, one after the other as the batches are; and how long no result comes
- * when members are killed, beside a plain client at the same time.
+ * Measures a log that is shared through an etcd on the local machine. Map sets are compared with plain etcd
+ * transactions of the same size, sent one at a time as batches are. Then etcd members are killed, and the
+ * pause is compared with the pause of a plain client that runs at the same time.
  */
 import { open } from '../../../index.ts';
 import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
@@ -26,24 +26,26 @@ const parameters = {
   ms: { quick: 100, full: 2000 },
   warmUp: { quick: 0, full: 3 },
   rounds: { quick: 1, full: 5 },
-  /** Each kills every member once, and so one leader at least. */
+  /** Each repetition kills every member once, and therefore the leader at least once. */
   failures: { quick: 0, full: 5 },
 } as const;
 
 const KEYS = 10_000;
 const WARM_WINDOW = 16;
 const ONCE: Rounds = { warmUp: 0, rounds: 1 };
-/** Until a member has its place again. */
+/** The time for the cluster to settle after a member is killed or restarted. */
 const SETTLE_MS = 3000;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'cluster',
   title: 'A log in etcd',
-  description: 'Sets in a log that processes share through etcd, beside plain etcd.',
+  description: 'Map sets in a log that is shared through etcd, compared with plain etcd.',
   parameters,
   async run(values, report) {
     if (ETCD_VERSION === undefined) {
-      return report.note('There is no etcd here (PATH, TANGOLOG_ETCD): nothing was measured.');
+      return report.note(
+        'Nothing was measured: etcd is not on the PATH, and TANGOLOG_ETCD names none.',
+      );
     }
     const cluster = await EtcdCluster.start({ members: values.members, syncs: true });
     try {
@@ -51,7 +53,7 @@ export const experiment: Experiment<typeof parameters> = {
       for (const underWay of values.underWay)
         await measureSets(etcd, { ...values, underWay }, report);
       if (values.failures > 0) await measureGaps(cluster, etcd, values.failures, report);
-      report.note(`etcd ${ETCD_VERSION} with ${values.members} members, on this machine as well.`);
+      report.note(`etcd ${ETCD_VERSION} with ${values.members} members, all on this machine.`);
     } finally {
       await cluster.stop();
     }
@@ -64,7 +66,7 @@ interface Sets extends Rounds {
   readonly ms: number;
 }
 
-/** Rounds of both in turn, so that they meet the same machine. */
+/** Alternates rounds of tangolog and plain etcd, so that both run under the same conditions. */
 async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promise<void> {
   const { underWay, valueBytes, ms, rounds } = plan;
   const client = new EtcdClient(checkEtcdOptions(etcd));
@@ -77,7 +79,7 @@ async function measureSets(etcd: EtcdOptions, plan: Sets, report: Report): Promi
     callFor({ ms, window }, () => map.set(sets++ % KEYS, value));
   const putAll = (bytes: number): Promise<number> =>
     callFor({ ms }, () => put(client, `plain/${puts++ % KEYS}`, new Uint8Array(bytes)));
-  // Thousands of each, until the code is compiled.
+  // Warm up both sides with thousands of calls.
   for (let i = 0; i < plan.warmUp; i++) await Promise.all([setAll(WARM_WINDOW), putAll(100)]);
   const rates: number[] = [];
   const limits: number[] = [];
@@ -103,14 +105,14 @@ async function put(client: EtcdClient, key: string, value: Uint8Array): Promise<
   await client.call(TXN, { success: [{ put: { key, value } }] });
 }
 
-/** That were ever appended. */
+/** Resolves to the total number of batches that have been appended. */
 async function batchesOf(client: EtcdClient, { prefix }: EtcdOptions): Promise<number> {
   const range = { key: new LogKeys(prefix).head, keysOnly: true };
   const { responses } = await client.call(TXN, { success: [{ range }] });
   return responses[0].range?.kvs[0]?.version ?? 0;
 }
 
-/** The longest time without a result around the death of each member; the leader's is the longest. */
+/** Measures the longest pause after each member is killed, and reports the worst, which is the leader's. */
 async function measureGaps(
   cluster: EtcdCluster,
   etcd: EtcdOptions,
@@ -162,7 +164,7 @@ async function measureGaps(
   );
 }
 
-/** Repeats an operation, and knows the longest time from one result to the next. */
+/** Repeats an operation and tracks the longest time between two successes. */
 class Silence {
   longestMs = 0;
   #isOver = false;
@@ -179,7 +181,7 @@ class Silence {
 
   async #repeat(operation: () => Promise<unknown>): Promise<void> {
     for (let last = performance.now(); !this.#isOver; ) {
-      // What fails is no result.
+      // A failed operation does not end a pause.
       const isDone = await operation().then(
         () => true,
         () => false,

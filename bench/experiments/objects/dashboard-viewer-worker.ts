@@ -1,4 +1,4 @@
-/** A thread that has the page of a dashboard open for as long as each message says. */
+/** A thread that subscribes to a dashboard for the duration given in each order. */
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { serveOrders } from '../../harness/order-thread.ts';
@@ -8,12 +8,12 @@ export interface ViewerOrder {
   readonly ms: number;
 }
 
-  void serveOrders<ViewerOrder>(async () => ({
-    run: look,
-    async [Symbol.asyncDispose]() {},
-  }));
+void serveOrders<ViewerOrder>(async () => ({
+  run: look,
+  async [Symbol.asyncDispose]() {},
+}));
 
-/** Resolves to how often it was shown the log. */
+/** Resolves to the number of updates received. */
 async function look({ url, ms }: ViewerOrder): Promise<number> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     get(new URL('/events', url), { agent: false }, resolve).on('error', reject);

@@ -1,8 +1,8 @@
 /**
- * What it costs a thread that its log is looked at: rounds with a page open and rounds without one, in
- * turn, while the thread that serves the page makes transactions.
+ * Measures what an open dashboard costs the thread that serves it. That thread runs transactions, in
+ * alternating rounds with and without a viewer.
  *
- *   main thread   ── transactions, and a look at the log each second ──▶
+ *   main thread   ── transactions, and one dashboard update per second ──▶
  *   viewer        ── GET /events ─────────────┤  nothing  ├── GET /events ──
  */
 import { open, type Tango } from '../../../index.ts';
@@ -15,9 +15,9 @@ import type { ViewerOrder } from './dashboard-viewer-worker.ts';
 const VIEWER = new URL('./dashboard-viewer-worker.js', import.meta.url);
 
 const parameters = {
-  /** Each a round with a viewer and one without. */
+  /** Each pair is one round with a viewer and one round without. */
   pairs: { quick: 2, full: 40 },
-  /** Of a round. Whole seconds: the log is looked at once in each. */
+  /** The duration of a round. Use whole seconds, because the dashboard updates once per second. */
   ms: { quick: 50, full: 2000 },
   underWay: { quick: 16, full: 64 },
   keys: { quick: 100, full: 10_000 },
@@ -27,21 +27,22 @@ type Values = { readonly [Name in keyof typeof parameters]: number };
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'dashboard',
-  title: 'Looking at a log',
-  description: 'Transactions of the thread that serves the dashboard, with a viewer and without.',
+  title: 'Overhead of the dashboard',
+  description:
+    'Transaction rate of the thread that serves the dashboard, with and without a viewer.',
   parameters,
   async run(values, report) {
     await using tango = await open();
     const { url } = await tango.dashboard();
     await using viewer = await RoundThreads.start<ViewerOrder>(VIEWER, [{}]);
     const transact = await transactions(tango, values);
-    // The code is compiled before the first viewer.
+    // Warm up the code before the first viewer connects.
     await transact();
     const alone: number[] = [];
     const watched: number[] = [];
     let looks = 0;
     for (let pair = 0; pair < values.pairs; pair++) {
-      // Each comes first as often as the other.
+      // Alternate which kind of round comes first.
       for (const isWatched of pair % 2 === 0 ? [false, true] : [true, false]) {
         const shown = isWatched ? viewer.ask([{ url, ms: values.ms }]) : [0];
         (isWatched ? watched : alone).push(await transact());
@@ -51,12 +52,12 @@ export const experiment: Experiment<typeof parameters> = {
     const rate = { ...spreadOf(watched), rounds: watched };
     const peers = { 'nobody looks': spreadOf(alone).median };
     report.add({ ...rateResult('transactions', 'transactions/s', rate, {}), peers });
-    report.note(`The viewer was shown the log ${looks} times in ${values.pairs} rounds.`);
+    report.note(`The viewer received ${looks} updates in ${values.pairs} rounds.`);
     report.note(costOf(alone, watched));
   },
 };
 
-/** Of rounds that are neighbours: what changes slowly on the machine is in both. */
+/** Compares adjacent rounds, so that slow drift of the machine cancels out. */
 function costOf(alone: readonly number[], watched: readonly number[]): string {
   const shares = watched.map((rate, pair) => rate / alone[pair]);
   const { ratio, interval } = ratioOf(
@@ -64,13 +65,13 @@ function costOf(alone: readonly number[], watched: readonly number[]): string {
     shares,
   );
   const percent = (share: number): string => `${(100 * (1 - share)).toFixed(1)} %`;
-  const cost = `A viewer costs ${percent(ratio)} of the transactions`;
-  if (interval === undefined) return `${cost}, as far as so few rounds can tell.`;
+  const cost = `A viewer reduces the transaction rate by ${percent(ratio)}`;
+  if (interval === undefined) return `${cost}, but there are too few rounds to be sure.`;
   const { low, high } = interval;
   return `${cost}: with 95 % confidence from ${percent(high)} to ${percent(low)}.`;
 }
 
-/** What is returned makes transactions for a round, and resolves to how many a second. */
+/** Resolves to a function that runs one round of transactions and resolves to their rate per second. */
 async function transactions(
   tango: Tango,
   { ms, underWay, keys }: Values,

@@ -1,4 +1,4 @@
-/** A thread that opens an object of many elements from its checkpoint. */
+/** A thread that opens a large object from its checkpoint. */
 import { workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
@@ -12,7 +12,10 @@ export interface OpenerData {
 
 export const ELEMENTS_WORKER = new URL(import.meta.url);
 
-/** 'open' is answered with milliseconds, 'pause' with the longest one of them. */
+/**
+ * `open` is answered with its duration, and `pause` with its longest event-loop pause, both in
+ * milliseconds.
+ */
 export type OpenerOrder = 'open' | 'pause';
 
 async function open({ handle, kind, elements }: OpenerData) {
@@ -22,7 +25,8 @@ async function open({ handle, kind, elements }: OpenerData) {
     if (order === 'pause') return longestMs;
     const { ms, pauseMs } = await timed(async () => {
       const found = await openObject(tango, kind);
-      if (found !== elements) throw new Error(`all elements are there: ${found} of ${elements}`);
+      if (found !== elements)
+        throw new Error(`elements are missing: found=${found}, expected=${elements}`);
     });
     longestMs = pauseMs;
     return ms;
@@ -30,4 +34,4 @@ async function open({ handle, kind, elements }: OpenerData) {
   return { run, [Symbol.asyncDispose]: () => tango.close() };
 }
 
-  void serveOrders<OpenerOrder>(() => open(workerData as OpenerData));
+void serveOrders<OpenerOrder>(() => open(workerData as OpenerData));

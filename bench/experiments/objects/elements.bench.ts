@@ -1,13 +1,12 @@
 /**
- * Objects of many elements: how fast they are loaded, put into a checkpoint, and opened from
- * there, and how long the event loop of the thread that does it stands meanwhile.
+ * Measures how fast large objects are loaded, checkpointed and opened from the checkpoint, and how long
+ * each step blocks the event loop.
  *
- *   main thread ── 250 elements, a turn, … ──▶ log             load
- *               ── checkpoint() ──▶ log ──▶ another thread      open: from the checkpoint
+ *   main thread ── 250 elements, a tick, … ──▶ log             load
+ *               ── checkpoint() ──▶ log ──▶ another thread      open from the checkpoint
  *
- * A pause is the longest time without a turn of the thread's event loop
- * (perf_hooks.monitorEventLoopDelay, once a millisecond). Each size is measured in a new log, the
- * smaller ones several times.
+ * A pause is the longest time between two event-loop ticks, from perf_hooks.monitorEventLoopDelay with a
+ * resolution of 1 ms. Every measurement uses a new log, and smaller sizes are measured several times.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -19,7 +18,7 @@ import { RoundThreads } from '../../harness/round-threads.ts';
 import { KINDS, type Kind, load, type Timed, timed } from './elements.ts';
 import { ELEMENTS_WORKER, type OpenerData, type OpenerOrder } from './elements-worker.ts';
 
-/** Larger ones are measured less often, and at least once. */
+/** Limits the total elements over all rounds of one size. Every size is measured at least once. */
 const ELEMENTS_MAX = 1_000_000;
 
 const parameters = {
@@ -39,7 +38,8 @@ interface Measured {
 export const experiment: Experiment<typeof parameters> = {
   name: 'elements',
   title: 'Objects of many elements',
-  description: 'Load, checkpoint and open 10 thousand to a million elements; the longest pause.',
+  description:
+    'Loading, checkpointing and opening up to a million elements, with the longest pause.',
   parameters,
   async run({ logMib, kinds, elements, rounds }, report) {
     for (const kind of kinds) {
@@ -51,8 +51,8 @@ export const experiment: Experiment<typeof parameters> = {
       }
     }
     report.note(
-      'Pauses: the longest time without a turn of the event loop of the thread that does it ' +
-        '(perf_hooks.monitorEventLoopDelay, a resolution of 1 ms).',
+      'A pause is the longest time between two event-loop ticks of the working thread ' +
+        '(perf_hooks.monitorEventLoopDelay, resolution 1 ms).',
     );
   },
 };
@@ -71,7 +71,7 @@ async function measure(logBytes: number, kind: Kind, elements: number): Promise<
   return { load: loaded, checkpoint, open: { ms, pauseMs }, bytes };
 }
 
-/** What the log before has left is no part of a pause. */
+/** Collects the garbage of the previous log, so that it does not cause a pause in the next measurement. */
 function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();

@@ -1,4 +1,4 @@
-/** Objects of many elements: loads them, opens them, and how long the event loop stands meanwhile. */
+/** Helpers that load and open large objects, and that measure event-loop pauses. */
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { Tango, TangoMap, TangoSortedMap } from '../../../index.ts';
@@ -17,17 +17,19 @@ export const KINDS = [
 ] as const;
 export type Kind = (typeof KINDS)[number];
 
-/** Added together, and awaited before the next ones. */
+/** The number of elements that are added and then awaited together. */
 const AT_ONCE = 250;
 const NAME = 'elements';
 const RESOLUTION_MS = 1;
 const TURNS = 5;
 
-/** In an index there are a hundredth as many values as elements. */
+/** An index in which 100 elements share each index value. */
 const INDEXED = { indexes: { byHundred: (value: number): number => Math.floor(value / 100) } };
 const ENTRY = new Uint8Array(16);
 
-/** Adds elements `from` to `to`, exclusive: in maps and nodes, numbers under strings; else strings. */
+/**
+ * Adds the elements [from, to). Maps and namespaces store numbers under string keys; others store strings.
+ */
 type Add = (from: number, to: number) => Promise<unknown>;
 
 function numbers(from: number, to: number): number[] {
@@ -38,7 +40,7 @@ function elementOf(number: number): string {
   return `element-${number}`;
 }
 
-/** All at once. */
+/** Returns an `Add` that starts one change per element and awaits them together. */
 function each(change: (number: number) => Promise<unknown>): Add {
   return (from, to) => Promise.all(numbers(from, to).map(change));
 }
@@ -86,17 +88,17 @@ async function mapOf(
   return tango.map(NAME, kind === 'indexed map' ? INDEXED : {});
 }
 
-/** Resolves once all are in the log; the view of this thread may be behind. */
+/** Resolves when all elements are in the log. This thread's view may not have played them yet. */
 export async function load(tango: Tango, kind: Kind, elements: number): Promise<void> {
   const add = await adderOf(tango, kind);
   for (let from = 0; from < elements; from += AT_ONCE) {
     await add(from, Math.min(elements, from + AT_ONCE));
-    // On the direct link a change has ended when it was sent: to await it is no turn of the event loop.
+    // On the direct link a change completes immediately, so awaiting it does not yield to the event loop.
     await setImmediate();
   }
 }
 
-/** Opens the object, and resolves to how many elements it has. */
+/** Opens the object and resolves to its number of elements. */
 export async function openObject(tango: Tango, kind: Kind): Promise<number> {
   switch (kind) {
     case 'set':
@@ -116,24 +118,24 @@ export async function openObject(tango: Tango, kind: Kind): Promise<number> {
   }
 }
 
-/** Both in milliseconds. */
+/** The duration and the longest pause of some work, in milliseconds. */
 export interface Timed {
   readonly ms: number;
-  /** The longest time without a turn of the event loop (perf_hooks.monitorEventLoopDelay). */
+  /** The longest time between two event-loop ticks (perf_hooks.monitorEventLoopDelay). */
   readonly pauseMs: number;
 }
 
 export async function timed(work: () => Promise<unknown>): Promise<Timed> {
   const delays: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
-  // A delay is what is between two of its turns.
+  // The monitor measures between its own timer ticks, so let it tick before the work starts.
   await setTimeout(TURNS * RESOLUTION_MS);
   delays.reset();
   await setTimeout(TURNS * RESOLUTION_MS);
   const startMs = performance.now();
   await work();
   const ms = performance.now() - startMs;
-  // A pause is told at the turn that ends it.
+  // The monitor records a pause only at the tick that ends it.
   await setTimeout(TURNS * RESOLUTION_MS);
   delays.disable();
   return { ms, pauseMs: delays.max / 1e6 };

@@ -1,7 +1,7 @@
 /**
- * Many entries that expire and many delayed jobs, beside a map with the same keys and values: the memory of
- * each, and the longest pause of the event loop while they are added. Then the clock is moved, so that all
- * fall due at once: entries are swept, and jobs are done.
+ * Measures many expiring entries and many delayed jobs, compared with a plain map with the same keys and
+ * values. Reports memory use and the longest event-loop pause while they are added. Then it advances the
+ * clock so that all are due at once, and measures sweeping the entries and processing the jobs.
  */
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
@@ -29,7 +29,7 @@ type AnyMap = TangoMap | TangoSortedMap;
 export const experiment: Experiment<typeof parameters> = {
   name: 'expiry',
   title: 'Entries that expire',
-  description: 'A million deadlines or delayed jobs: memory and pauses, also when all fall due.',
+  description: 'Memory and pauses with a million deadlines or delayed jobs, also when all are due.',
   parameters,
   async run({ logMib, kinds, entries, jobsDone }, report) {
     for (const kind of kinds) {
@@ -44,7 +44,7 @@ export const experiment: Experiment<typeof parameters> = {
             one,
             report,
           );
-        // Or it might be collected while the next one is weighed.
+        // Drop the object now, or it might be collected while the next one's memory is measured.
         await tango.drop('m');
       }
     }
@@ -57,7 +57,7 @@ async function measureMap(map: AnyMap, one: Case, report: Report): Promise<void>
   if (!one.expires) return;
   await whenDue(async () => {
     const startMs = performance.now();
-    if (!map.keys().next().done) throw new Error('a read has shown an entry that is due');
+    if (!map.keys().next().done) throw new Error('a read returned an expired entry');
     report.add(latencySpread('first read of a backlog', [performance.now() - startMs], one));
     const ms = await withPauses('sweep', one, report, async () => {
       while (map.size > 0) await setTimeout(LOOK_MS);
@@ -108,8 +108,9 @@ async function whenDue<T>(work: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Resolves to the milliseconds that `work` takes. Reports the longest time between two calls of a timer of
- * 1 ms, how much of that V8's collector took, and the longest such time with the collector's part left out.
+ * Resolves to the duration of `work` in milliseconds. Reports the longest interval between two calls of a 1
+ * ms timer, the garbage collection time within that interval, and the longest interval excluding garbage
+ * collection.
  */
 async function withPauses(
   name: string,
@@ -125,7 +126,7 @@ async function withPauses(
   try {
     await work();
     const workMs = performance.now() - turns[0];
-    // Pauses and collections are told in later turns.
+    // Pauses and collections are reported in later ticks.
     await setTimeout(LOOK_MS);
     const pauses = turns.slice(1).map((end, i) => {
       const within = collections.filter(

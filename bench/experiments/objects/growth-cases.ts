@@ -1,13 +1,16 @@
-/** The operations of `growth`: each in a log in which something has a size that should not matter to it. */
+/**
+ * The cases of the `growth` experiment. Each times an operation whose cost should not depend on a given
+ * size.
+ */
 import { attach, type OpenOptions, type Tango } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
 
-/** Does it once more, or some times, and returns the milliseconds of one operation. */
+/** Runs the operation one or more times, and returns the milliseconds per operation. */
 export type Timed = () => number | Promise<number>;
 
 export interface GrowthCase {
   readonly name: string;
-  /** What grows: the name of the parameter with the small size. */
+  /** The dimension that grows. It names the parameter that holds the small size. */
   readonly of: GrowthSize;
   readonly options?: (size: number) => OpenOptions;
   readonly prepare: (tango: Tango, size: number) => Promise<Timed>;
@@ -22,12 +25,12 @@ export type GrowthSize =
   | 'transactions'
   | 'entryKib';
 
-/** What is cheaper than a look at the clock is done that often between two. */
+/** Operations that are cheaper than reading the clock are timed in groups of this many. */
 const CALLS = 20;
 const AT_ONCE = 1000;
 const VALUE = 'x'.repeat(50);
 const STREAM = 7;
-/** What a thread has opened before the next object. */
+/** The object that a thread opens first when the case times its second object. */
 const OTHER = 'other';
 
 export const CASES: readonly GrowthCase[] = [
@@ -67,10 +70,10 @@ export const CASES: readonly GrowthCase[] = [
   },
 ];
 
-/** For all of them; nothing but the case itself makes a checkpoint. */
+/** The options of all cases. Compaction is off, so only the case itself writes checkpoints. */
 export const LOG_OPTIONS: OpenOptions = { logBytes: 512 * MIB, compaction: false };
 
-/** What a thread that has just joined pays for its first object, or for one after that. */
+/** Attaches, and resolves to the milliseconds that it takes to open the first object or a later one. */
 type Open = (tango: Tango, name: string) => Promise<number>;
 
 async function amongObjects(tango: Tango, count: number, openOne: Open): Promise<Timed> {
@@ -122,7 +125,7 @@ async function timeOpen(tango: Tango, name: string): Promise<number> {
   const map = await tango.map<number, number>(name);
   const isThere = map.has(0);
   const ms = performance.now() - startMs;
-  if (!isThere) throw new Error(`the map has its key: name=${name}`);
+  if (!isThere) throw new Error(`the map lacks its key: name=${name}`);
   return ms;
 }
 
@@ -134,7 +137,7 @@ async function getFromLog(tango: Tango, count: number): Promise<Timed> {
   let key = 0;
   return () => {
     const startMs = performance.now();
-    // Far apart, as keys that are asked for are.
+    // Use a large stride, because real lookups are scattered.
     for (let i = 0; i < CALLS; i++) map.get((key = (key + 7919) % count));
     return (performance.now() - startMs) / CALLS;
   };

@@ -1,8 +1,9 @@
 /**
- * Cost follows the job: what an operation costs where something else is ten times as large.
+ * Checks that costs do not depend on unrelated sizes. Each operation is timed in two logs, one of which is
+ * ten times as large in some dimension.
  *
  *   log with N …       ── operation ──▶ cost ┐
- *   log with 10 N …    ── operation ──▶ cost ┴▶ how many times as much: 1 if the size does not matter
+ *   log with 10 N …    ── operation ──▶ cost ┴▶ ratio: 1 if the size does not matter
  */
 import { open } from '../../../index.ts';
 import type { Experiment, Result } from '../../harness/experiment.ts';
@@ -12,7 +13,7 @@ import { CASES, type GrowthCase, LOG_OPTIONS } from './growth-cases.ts';
 const TIMES = 10;
 const NANOSECONDS_PER_MS = 1e6;
 
-/** Each size is the small one. */
+/** Each size is N, the size of the smaller log. */
 const parameters = {
   objects: { quick: 5, full: 500 },
   checkpoints: { quick: 2, full: 50 },
@@ -27,15 +28,15 @@ const parameters = {
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'growth',
-  title: 'Cost follows the job',
-  description: 'How many times as much an operation costs where something is ten times as large.',
+  title: 'Cost by size',
+  description: 'How much slower an operation gets when an unrelated size grows tenfold.',
   parameters,
   async run(values, report) {
     for (const one of CASES) report.add(await measure(one, values[one.of], values));
   },
 };
 
-/** Both sizes in turn: the machine may change its pace, and the code is compiled for both. */
+/** Alternates between the two sizes, so that drift of the machine and code warm-up affect both equally. */
 async function measure(one: GrowthCase, size: number, rounds: Rounds): Promise<Result> {
   const { name, of, options = () => ({}), prepare } = one;
   const sizes = [size, size * TIMES];

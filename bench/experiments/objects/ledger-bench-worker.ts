@@ -1,4 +1,7 @@
-/** A thread that writes a ledger, reads that of the first thread, or uses the bare log for the same. */
+/**
+ * A thread that writes its own ledger or reads the first thread's ledger, or does the same with the bare
+ * log.
+ */
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle } from '../../../index.ts';
 import { serveOrders } from '../../harness/order-thread.ts';
@@ -7,23 +10,23 @@ import { type CallsPlan, callFor, callForSync } from '../../harness/timed-calls.
 export interface LedgerClientData {
   readonly handle: TangoHandle;
   readonly entryBytes: number;
-  /** The log alone: it is trimmed, and no object would survive that. */
+  /** If true, use the bare log and open no objects, because the log is trimmed between rounds. */
   readonly isBare: boolean;
 }
 
-/** `window` 0: calls that block. Answered with how many. */
+/** The answer is the number of calls made. A `window` of 0 selects blocking calls. */
 export interface LedgerOrder extends CallsPlan {
   readonly what: 'append' | 'read' | 'start anew' | 'rest';
   readonly window: number;
 }
 
-/** What is appended to and read, entry by entry. */
+/** A common interface to a ledger and to the bare log. */
 interface Entries {
   append(bytes: Uint8Array): Promise<number>;
   appendSync(bytes: Uint8Array): number;
-  /** Gives up what was appended. */
+  /** Discards the entries that were appended so far. */
   startAnew(): Promise<void>;
-  /** How many of the only writer's are to be read from now on. */
+  /** Selects the only writer's entries for reading, and returns their number. */
   count(): number;
   read(entry: number): void;
 }
@@ -87,4 +90,4 @@ async function open({ handle, entryBytes, isBare }: LedgerClientData) {
   };
 }
 
-  void serveOrders<LedgerOrder>(() => open(workerData as LedgerClientData));
+void serveOrders<LedgerOrder>(() => open(workerData as LedgerClientData));

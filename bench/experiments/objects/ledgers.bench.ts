@@ -1,14 +1,14 @@
 /**
- * How many entries of 4 KiB a second ledgers take, as TangoBK's (Tango, section 6.3), and give
- * back.
+ * Measures appends and reads of 4 KiB ledger entries, as the paper does for TangoBK (Tango, section 6.3).
  *
- *   thread 0 ── append, append, … ──▶ a ledger of its own
- *   thread 1 ── the same, or reads that of thread 0
+ *   thread 0 ── append, append, … ──▶ its own ledger
+ *   thread 1 ── the same, or reads the ledger of thread 0
  *
- * The limit: as many appends of the same bytes by as many threads to the bare log, reads of it. The
- * paper: more than 200,000 writes of 4 KB a second on a log of 18 nodes. Ledgers are deleted
- * between two rounds; the log is compacted meanwhile, as it would be for a user. The bare log is
- * trimmed between two rounds.
+ * The limit is the rate of the same appends and reads on the bare log. The paper reports more than 200,000
+ * writes of 4 KB per second on a log of 18 nodes. Between rounds, the ledgers are deleted and the bare log
+ * is trimmed. Compaction runs during the rounds, as it would in an application.
+ *
+ * This is not a workload, because a round is a fixed number of appends: a timed load would fill the log.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,7 +23,7 @@ const WORKER = new URL(
   `./ledger-bench-worker${extname(fileURLToPath(import.meta.url))}`,
   import.meta.url,
 );
-/** A round ends with the last of its appends: this is never reached. */
+/** A time limit that is never reached, because a round ends after its last append. */
 const MS_MAX = 60_000;
 
 const parameters = {
@@ -33,7 +33,7 @@ const parameters = {
   windows: { quick: [0, 64], full: [0, 1, 64] },
   appends: { quick: 100, full: 5000 },
   readMs: { quick: 5, full: 200 },
-  // Until each page of the log was touched.
+  // Enough warm-up rounds to touch every page of the log.
   warmUp: { quick: 1, full: 10 },
   rounds: { quick: 1, full: 5 },
 } as const;
@@ -48,7 +48,7 @@ interface Plan extends Rounds {
 }
 
 interface Measured {
-  /** By writers and window. */
+  /** Keyed by writer count and window. */
   readonly appends: ReadonlyMap<string, Rate>;
   readonly reads: Rate;
 }
@@ -56,8 +56,7 @@ interface Measured {
 export const experiment: Experiment<typeof parameters> = {
   name: 'ledgers',
   title: 'Ledgers of 4 KiB entries',
-  description:
-    'TangoBK: appends of 1 and 2 writers, reads of what they wrote, beside the bare log.',
+  description: 'TangoBK: ledger appends by 1 and 2 writers, and reads, compared with the bare log.',
   parameters,
   async run(values, report) {
     const bare = await measure(values, true);
@@ -75,8 +74,8 @@ export const experiment: Experiment<typeof parameters> = {
     const reads = rateResult('read', 'reads/s', ledgers.reads, { entries: values.appends });
     report.add({ ...reads, limit: bare.reads.median });
     report.note(
-      'The limits are appends of the same bytes to the log, with as many under way, and reads of it. ' +
-        'The paper, a log of 18 nodes: more than 200,000 writes of 4 KB a second (Tango, section 6.3).',
+      'The limits are the same appends, with the same window, and the same reads on the bare log. ' +
+        'The paper, with 18 nodes: more than 200,000 writes of 4 KB per second (Tango, section 6.3).',
     );
   },
 };
@@ -110,7 +109,7 @@ async function measure(plan: Plan, isBare: boolean): Promise<Measured> {
   return { appends: measured, reads: await measureReads(threads, plan) };
 }
 
-/** By the last thread, of what the first one has written. */
+/** Measures how fast the last thread reads the entries that the first thread has written. */
 async function measureReads(
   threads: RoundThreads<LedgerOrder>,
   { appends, readMs: ms, writers, warmUp, rounds }: Plan,

@@ -1,4 +1,4 @@
-/** Runs one loop over a thousand keys again and again, and posts its calls a second. */
+/** Repeats one loop over a thousand keys, and posts its calls per second. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { openPairs } from '../../stores/pairs.ts';

@@ -1,6 +1,6 @@
 /**
- * Single calls in loops that do nothing else. A workload draws a key and times each call, which takes about
- * as long as the call itself.
+ * Measures single calls in loops that do nothing else. A workload cannot do this, because it draws a random
+ * key and times each call, which takes about as long as the call itself.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -16,15 +16,15 @@ const STORES = { tangolog: 'tangolog', lmdb: 'lmdb', 'better-sqlite3': 'sqlite' 
 const parameters = {
   loops: { quick: ['turn'], full: ['get', 'setSync', 'transaction', 'turn'] },
   keys: { quick: ['strings'], full: ['strings', 'integers'] },
-  /** Of a loop, after a warm-up that is as long. */
+  /** The duration of a loop. An equally long warm-up precedes it. */
   ms: { quick: 10, full: 1000 },
   rounds: { quick: 1, full: 3 },
 } as const;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'plain-loops',
-  title: 'Single calls, warm',
-  description: 'Reads, sets and small transactions of one thread, beside lmdb and SQLite.',
+  title: 'Single calls with warm code',
+  description: 'Reads, sets and small transactions of one thread, compared with lmdb and SQLite.',
   parameters,
   async run({ loops, keys: kinds, ms, rounds }, report) {
     const stores = Object.entries(STORES).filter(

@@ -1,13 +1,13 @@
-/** The tasks of the pool's experiment: nothing at all, and a transaction. */
+/** The tasks of the `pool` experiment: an empty task and a transaction. */
 import type { Tango } from '../../../index.ts';
 
 const MAP = 'keys';
 const KEYS = 1000;
 
-/** Also piscina's task, which has no tango. */
+/** Also used with bare piscina, which passes no `tango`. */
 export function empty(): void {}
 
-/** Adds one to a key; `number`: of the task. */
+/** Increments the key that the task's sequence number selects. */
 export async function increment(tango: Tango, number: number): Promise<number> {
   const map = await tango.map<number, number>(MAP);
   const key = number % KEYS;

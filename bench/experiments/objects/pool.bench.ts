@@ -1,10 +1,10 @@
 /**
- * How many tasks a second a pool of threads runs: empty ones, and such with a transaction.
+ * Measures how many tasks per second a thread pool runs, for empty tasks and for tasks with a transaction.
  *
- *   main thread ── run ──▶ pool ──▶ a thread: the task ──▶ result         1, or 64 under way
+ *   main thread ── run ──▶ pool ──▶ a thread runs the task ──▶ result         1 or 64 in flight
  *
- * Beside it piscina alone, which starts the pool's threads, with the same empty task: what is
- * between the two is what a pool does for each task (a line of its own, a signal, times, errors).
+ * For comparison, the empty task also runs on bare piscina, on which the pool is built. The difference is
+ * the pool's own work per task: its queue, the abort signal, timing and error handling.
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -37,7 +37,7 @@ interface Plan extends Rounds {
 export const experiment: Experiment<typeof parameters> = {
   name: 'pool',
   title: 'Tasks of a pool',
-  description: 'Empty tasks and transactions in 1 and 2 threads, beside piscina alone.',
+  description: 'Empty tasks and transactions on 1 and 2 threads, compared with bare piscina.',
   parameters,
   async run(values, report) {
     for (const threads of values.threads) {
@@ -62,7 +62,7 @@ export const experiment: Experiment<typeof parameters> = {
       }
       await piscina.close();
     }
-    report.note('Threads of the pool attach with the direct link, as those of users do.');
+    report.note("The pool's threads attach with the direct link, as in normal use.");
   },
 };
 

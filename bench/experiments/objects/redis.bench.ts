@@ -1,7 +1,8 @@
 /**
- * What a service asks of Redis and BullMQ, by their own commands, beside tangolog. One thread makes
- * the calls and does the jobs; Redis is a process of its own behind a local socket. The store `redis` of the
- * workloads is something else: a log in a stream, with a view in each client.
+ * Compares tangolog with Redis and BullMQ, using their native commands for the calls of a typical service.
+ * One thread makes the calls and processes the jobs. Redis is a separate process behind a Unix socket. This
+ * differs from the store `redis` of the workloads, which uses a Redis stream as a log with a view in each
+ * client.
  */
 import { tmpdir } from 'node:os';
 import { open } from '../../../index.ts';
@@ -23,17 +24,17 @@ const parameters = {
   rounds: { quick: 1, full: 3 },
 } as const;
 
-/** `job` adds one, and resolves when a worker runs it. A worker finishes one before it takes the next. */
+/** The calls of one store. `job` adds a job and resolves when it runs. A worker runs one job at a time. */
 type Side = Record<(typeof CALLS)[number], (n: number) => unknown> & AsyncDisposable;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'redis',
-  title: 'Beside Redis and BullMQ',
+  title: 'Comparison with Redis and BullMQ',
   description: 'Gets, sets, increments and empty jobs of one thread, in memory and on disk.',
   parameters,
   async run({ windows, roundMs: ms, ...rounds }, report) {
     const found = findRedis(['ioredis', 'bullmq']);
-    if ('missing' in found) report.note(`Redis is left out: ${found.missing}.`);
+    if ('missing' in found) report.note(`Redis is skipped: ${found.missing}.`);
     for (const disk of [false, true]) {
       for (const window of windows) {
         using folder = new TrialFolder(tmpdir());
@@ -52,11 +53,13 @@ export const experiment: Experiment<typeof parameters> = {
         }
       }
     }
-    report.note('Every call is awaited. On disk, both sides sync before they answer.');
+    report.note(
+      'Every call is awaited. On disk, both stores sync before they acknowledge a write.',
+    );
   },
 };
 
-/** Connects the caller that adds a job with the worker that runs it. */
+/** Connects the caller that adds a job to the handler that runs it, so that the caller can await the run. */
 function jobsBy(add: (n: number) => Promise<unknown>) {
   const waiting = new Map<number, () => void>();
   return {
@@ -87,7 +90,7 @@ async function inTangolog(directory: string | undefined, concurrency: number): P
   };
 }
 
-/** A class of a package without types here, as far as it is used. */
+/** A minimal type for a class from an untyped package. */
 type ClassWith<Method extends string> = new (
   ...all: unknown[]
 ) => Record<Method, (...all: unknown[]) => Promise<unknown>>;

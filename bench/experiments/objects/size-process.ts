@@ -1,11 +1,11 @@
-/** Takes one measurement of the experiment `size`. Its argument and its output are JSON. */
+/** A process that makes one measurement for the `size` experiment. Its argument and its output are JSON. */
 import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 
 export interface SizeStore {
-  /** The URL of a build's index.js; undefined: lmdb. */
+  /** The URL of a tangolog build's index.js. If undefined, the store is lmdb. */
   readonly build?: string | undefined;
-  /** Undefined: in memory. */
+  /** If undefined, the store is in memory. */
   readonly directory?: string | undefined;
   readonly historyBytes?: number | undefined;
 }
@@ -49,7 +49,7 @@ const LOOP_KEYS = 1000;
 /** This many sets are awaited together. */
 const BATCH = 1000;
 
-/** Loads the package, so that opening can be timed without that. */
+/** Loads the package and returns a function that opens the store, so that load time is not measured. */
 async function openerOf(store: SizeStore, syncs: boolean): Promise<() => Promise<OpenStore>> {
   const { build, ...options } = store;
   if (build === undefined) {
@@ -75,7 +75,7 @@ function overLmdb(database: LmdbDatabase): OpenStore {
   let isInBody = false;
   return {
     get(key) {
-      // Like tangolog's, each read sees the newest commit.
+      // Make each read see the latest commit, as tangolog's reads do.
       if (!isInBody) database.resetReadTxn();
       return database.get(key);
     },
@@ -90,7 +90,7 @@ function overLmdb(database: LmdbDatabase): OpenStore {
   };
 }
 
-/** Sets the records `from` … `to` - 1, which describe files. With its key, one takes about 200 bytes. */
+/** Sets the records [from, to). Each describes a file and is about 200 bytes including its key. */
 function setRecords(store: OpenStore, from: number, to: number, keys: number): Promise<unknown> {
   const sets = Array.from({ length: to - from }, (_, i) => {
     const n = from + i;
@@ -111,7 +111,7 @@ async function change(store: OpenStore, changes: number): Promise<SizeFigures> {
   return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
-/** Stops early if the store is full or the time is up. */
+/** Loads records, and stops early if the store is full or the time limit expires. */
 async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeFigures> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, refused] = [0, 0, 0, 0];

@@ -1,7 +1,7 @@
 /**
- * How memory, reopening and loading depend on the size of a store and of its history. Each measurement runs
- * in a new process. TANGOLOG_BASELINE names the folder of an earlier checkout that has been built: it is
- * measured too, under the folder's name.
+ * Measures how memory use, reopening and loading depend on the size of a store and of its history. Each
+ * measurement runs in a new process. If TANGOLOG_BASELINE names the folder of an earlier, built checkout,
+ * that build is also measured, under the folder's name.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,31 +18,31 @@ import type { SizeFigures, SizeStore, SizeTask } from './size-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('./size-process.js', import.meta.url));
 const OWN = { name: 'tangolog', build: new URL('../../../index.js', import.meta.url).href };
-/** As many changes as there are keys: a store without history. */
+/** One change per key, which yields a store without history. */
 const FEWEST_CHANGES = 100;
 
 const parameters = {
   changes: { quick: 2000, full: 2_000_000 },
   recordsOnDisk: { quick: 3000, full: 3_000_000 },
   recordsInMemory: { quick: 2000, full: 2_000_000 },
-  /** The time per record is compared with the time per record of this many first ones. */
+  /** The overall time per record is compared with the time per record of this many initial records. */
   firstRecords: { quick: 1000, full: 300_000 },
-  /** A peer's load is stopped after this time: a store that is nearly full can take minutes. */
+  /** The time limit for loading a peer, because a nearly full store can take minutes. */
   peerLoadMs: { quick: 10_000, full: 35_000 },
-  /** The duration of a loop, after a warm-up that is as long. */
+  /** The duration of a loop. An equally long warm-up precedes it. */
   loopMs: { quick: 5, full: 400 },
   rounds: { quick: 1, full: 3 },
 } as const;
 
 type Sizes = ParameterValues<typeof parameters>;
 
-/** Without a build, it is lmdb. */
+/** A store to measure: a tangolog build, or lmdb if `build` is undefined. */
 interface Contender {
   readonly name: string;
   readonly build?: string;
 }
 
-/** The figures of each round, by the contender's name. */
+/** Collects the results of each round, by contender name. */
 class Samples {
   readonly #rounds = new Map<string, SizeFigures[]>();
 
@@ -63,7 +63,8 @@ class Samples {
 export const experiment: Experiment<typeof parameters> = {
   name: 'size',
   title: 'Small and large stores',
-  description: 'Memory, reopening, loading and single calls, beside an earlier build and lmdb.',
+  description:
+    'Memory, reopening, loading and single calls, compared with an earlier build and lmdb.',
   parameters,
   async run(sizes, report) {
     const contenders = findContenders(report);
@@ -81,7 +82,7 @@ function findContenders(report: Report): Contender[] {
     const index = resolve(baseline, 'dist', 'index.js');
     if (existsSync(index))
       contenders.push({ name: basename(resolve(baseline)), build: pathToFileURL(index).href });
-    else report.note(`TANGOLOG_BASELINE is skipped: there is no ${index}.`);
+    else report.note(`TANGOLOG_BASELINE is skipped: ${index} does not exist.`);
   }
   if (isPeerInstalled('lmdb')) contenders.push({ name: 'lmdb' });
   return contenders;
@@ -111,7 +112,7 @@ async function measureHistory(all: Contender[], sizes: Sizes, report: Report): P
       reopened.add(one, { ns, ratio: ns / freshNs });
     }
     if (build === undefined) continue;
-    // An earlier build may not know the option.
+    // An earlier build may not support this option.
     const historyBytes = one === OWN ? 0 : undefined;
     inMemory.add(one, await inProcess({ build, historyBytes }, change));
   }
@@ -139,7 +140,7 @@ async function measureLoad(
     samples.add(one, figures);
     if (figures.records === records) continue;
     const cause = figures.refused ? 'ERR_LOG_FULL' : 'the time limit';
-    report.note(`${one.name}, ${place}: ${cause} ended the load at ${figures.records} records.`);
+    report.note(`${one.name}, ${place}: ${cause} stopped loading at ${figures.records} records.`);
   }
   const parameters = { place };
   report.add({ name: 'loaded', unit: '', parameters, ...samples.medians('records') });

@@ -1,7 +1,7 @@
 /**
- * Requests a second of examples/service.ts, and of the same service over better-sqlite3. Each is a new
- * process with a store on disk. A visitor signs up and makes nine further requests; three of the ten wait for
- * the disk.
+ * Measures the requests per second of examples/service.ts and of the same service built on better-sqlite3.
+ * Each runs as a new process with its store on disk. A visitor signs up and makes nine more requests. Three
+ * of the ten requests wait for the disk.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ const PHASES = ['requests, cold', 'requests, warm'];
 
 const parameters = {
   clients: { quick: [2], full: [1, 64] },
-  /** In each phase. */
+  /** Visitors in the cold phase and in the warm phase. */
   visitors: { quick: [2, 2], full: [500, 3000] },
   rounds: { quick: 1, full: 3 },
 } as const;
@@ -31,10 +31,10 @@ const parameters = {
 export const experiment: Experiment<typeof parameters> = {
   name: 'service',
   title: 'A whole HTTP service',
-  description: 'The example service, cold and warm, beside the same over better-sqlite3.',
+  description: 'The example service, cold and warm, compared with a better-sqlite3 version.',
   parameters,
   async run({ clients: counts, visitors, rounds }, report) {
-    if (!existsSync(OWN)) return report.note('Only a checkout has the service of the examples.');
+    if (!existsSync(OWN)) return report.note('This experiment needs the examples of a checkout.');
     for (const clients of counts) {
       const [own, peer]: number[][][] = [[], []];
       for (let round = 0; round < rounds; round++) {
@@ -51,12 +51,14 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** The rate of each phase. */
+/** Resolves to the requests per second of each phase. */
 async function measure(program: string, clients: number, phases: readonly number[]) {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
   const service = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'pipe', 2] });
   const exited = once(service, 'exit');
-  const failed = exited.then(() => Promise.reject(new Error(`the service has ended: ${program}`)));
+  const failed = exited.then(() =>
+    Promise.reject(new Error(`the service exited: program=${program}`)),
+  );
   const sockets: Socket[] = [];
   try {
     const [line] = await Promise.race([once(service.stdout!, 'data'), failed]);
@@ -89,7 +91,10 @@ async function visit(socket: Socket, visitor: number): Promise<void> {
   for (const request of ['GET /me', ...round, ...round]) await ask(socket, request, token);
 }
 
-/** Node's own client would take more time than the service. Each answer is one short write. */
+/**
+ * Sends a raw request, because Node's HTTP client is slower than the service. A response is one short
+ * write.
+ */
 async function ask(socket: Socket, request: string, token = ''): Promise<string> {
   socket.write(`${request} HTTP/1.1\r\nhost: localhost\r\nauthorization: ${token}\r\n\r\n`);
   const [answer] = (await once(socket, 'data')) as [string];

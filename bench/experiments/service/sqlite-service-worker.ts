@@ -1,6 +1,7 @@
 /**
- * examples/service.ts over better-sqlite3, as a process: `sqlite-service-worker.js DIRECTORY`. It waits for
- * the disk where that does: for users, sessions, new jobs and points, but not for hits and the worker.
+ * A better-sqlite3 version of examples/service.ts. Run it as a process: `sqlite-service-worker.js
+ * DIRECTORY`. Like the original, it waits for the disk for users, sessions, new jobs and points, but not
+ * for hit counts or in the job worker.
  */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -75,7 +76,8 @@ function routesOf(directory: string): (request: IncomingMessage) => Answer {
     const now = Date.now();
     const name = session.get(headers.authorization ?? '', now);
     if (name === undefined) return [401];
-    // Not get(): a statement that is left before its end lets the write-ahead log grow for ever.
+    // Use all(), not get(): a statement that is not run to its end lets the write-ahead log grow without
+    // bound.
     if (Number(hit.all({ name, now })[0]) > 100) return [429];
     if (route === 'POST /points') return [200, add.all(Number(query.get('add')), name)[0]];
     if (route === 'GET /top') return [200, top.all()];
@@ -86,7 +88,7 @@ function routesOf(directory: string): (request: IncomingMessage) => Answer {
   };
 }
 
-/** Takes all jobs that are due for half a minute, and finishes them together. */
+/** Polls for due jobs, leases them for 30 seconds, and completes them in one transaction. */
 function welcomeUsers(directory: string): void {
   const db = database(directory, 'main', 'normal');
   const take = db

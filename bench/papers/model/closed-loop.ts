@@ -1,28 +1,28 @@
-/** Clients that each have so many operations under way, one after the other, and how fast they are. */
+/** Measures the rates of modelled clients that each have a fixed number of operations in flight. */
 import type { ModelClient, ModelLog } from './model-log.ts';
 
-/** Begins an operation; told whether each of its parts took effect. */
+/** Starts an operation. `ended` receives, for each part of the operation, whether it took effect. */
 export type Operation<Client> = (
   client: Client,
   ended: (outcomes: readonly boolean[]) => void,
 ) => void;
 
-/** Of all clients together, per second. */
+/** Operations per second, summed over all clients. */
 export interface Rates {
-  /** What has ended, whether it took effect or not. */
+  /** All completed operations, including those that aborted. */
   readonly ended: number;
   readonly tookEffect: number;
 }
 
-/** Until queues have their usual length. */
+/** The virtual time for the queues to reach a steady state. */
 const WARM_UP_MS = 40;
-/** At least so long, and until so many have ended: where they are few, a burst would tell. */
+/** Measure for at least this long and this many operations, because a burst would distort a small count. */
 const MEASURED_MS = 60;
 const MEASURED_OPERATIONS = 4000;
 const MEASURED_MS_MAX = 1000;
 const CLOCKED_MS = 100;
 
-/** `underWay` operations for each client. */
+/** Runs `underWay` concurrent operations per client and returns their rates. */
 export function closedLoop<Client = ModelClient>(
   { time }: ModelLog,
   clients: readonly Client[],
@@ -50,10 +50,10 @@ export function closedLoop<Client = ModelClient>(
   };
 }
 
-/** For an operation that has a single part, and cannot fail. */
+/** The outcome of an operation that has one part and cannot fail. */
 export const DONE: readonly boolean[] = [true];
 
-/** How fast a count grows that clients add to by themselves. */
+/** Returns the growth per second of a counter that self-paced clients increment. */
 export function perSecond({ time }: ModelLog, count: () => number): number {
   time.run(time.now() + WARM_UP_MS);
   const before = count();
@@ -61,7 +61,7 @@ export function perSecond({ time }: ModelLog, count: () => number): number {
   return ((count() - before) / CLOCKED_MS) * 1000;
 }
 
-/** Calls `then` when it has been called so many times. */
+/** Returns a function that calls `then` on its `count`th call. */
 export function afterAll(count: number, then: () => void): () => void {
   let left = count;
   return () => {

@@ -1,6 +1,6 @@
 /**
- * CORFU-SMR: replicas that propose commands and execute those of all. They play the whole log, so that the
- * tail says what is new.
+ * Models CORFU-SMR. Each replica proposes commands and executes the commands of all replicas. Replicas play
+ * the whole log, so they find new entries by reading the tail.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { perSecond } from './closed-loop.ts';
@@ -13,12 +13,12 @@ const PAYLOAD = new Uint8Array(8);
 export interface CommandLoad {
   readonly units: number;
   readonly replicas: number;
-  /** Commands that each of them proposes, per second. */
+  /** The commands that each replica proposes per second. */
   readonly proposedPerS: number;
   readonly perEntry: number;
 }
 
-/** Commands that one replica executes, per second. */
+/** Returns the commands that one replica executes per second. */
 export function commandRate(load: CommandLoad, parameters: ModelParameters): number {
   const { units, replicas: clients, proposedPerS, perEntry } = load;
   const log = new ModelLog({ units, clients }, parameters);
@@ -35,7 +35,7 @@ class Replica {
   executed = 0;
   readonly #client: ModelClient;
   readonly #perEntry: number;
-  /** Appended here: they need not be fetched. */
+  /** The positions that this replica appended. It does not need to fetch them. */
   readonly #own = new Set<Position>();
   #next: Position = 0;
 
@@ -49,7 +49,7 @@ class Replica {
     this.#client.model.time.after(everyMs, () => this.propose(everyMs));
   }
 
-  /** Reads what is new, again and again, and executes it meanwhile. */
+  /** Repeatedly reads the tail, and fetches and executes the new entries. */
   play(): void {
     this.#client.run(tailOf(this.#client), (tail) => {
       for (; this.#next < tail; this.#next++) {

@@ -1,27 +1,27 @@
 /**
- * The baseline of T7: two-phase locking without a log. A node keeps the object of its own index. A
- * transaction takes a number from the sequencer, which becomes the version of what it writes, then locks:
+ * The baseline of T7: two-phase locking without a log. Node i owns object i. A transaction gets a number
+ * from the sequencer, which becomes the version of its writes, and then acquires its locks:
  *
- *   number ─▶ lock and check what is here ─▶ ask other owners for locks ─▶ change and unlock, everywhere
+ *   number ─▶ lock and validate locally ─▶ request locks from other owners ─▶ write and unlock everywhere
  *
- * A node that is refused a lock, or meets a higher version, unlocks everything, and the transaction has no
- * effect.
- * The paper does not say whether a node does anything else while it waits for another one: both can be had.
+ * If a lock is denied or a key has a higher version, the node releases all locks and the transaction
+ * aborts. The paper does not say whether a node runs other transactions while it waits for another node, so
+ * the model supports both.
  */
 import { token } from './log-loads.ts';
 import type { ModelClient } from './model-log.ts';
 import type { Place } from './played-views.ts';
 
-/** Of a request that names a few keys, and of its answer. */
+/** The size of a request that names a few keys, and of its reply. */
 const REQUEST_BYTES = 64;
 
 export class LockingNode {
   readonly client: ModelClient;
-  /** By object; they may be added later. */
+  /** All nodes, indexed by object. The caller may add nodes after construction. */
   readonly #nodes: readonly LockingNode[];
   readonly #versions = new Map<number, number>();
   readonly #locked = new Set<number>();
-  /** Nothing begins while another node is asked. */
+  /** If true, no transaction starts while this node waits for another node. */
   readonly #isOneByOne: boolean;
   #isAsking = false;
   readonly #waiting: (() => void)[] = [];
@@ -32,7 +32,7 @@ export class LockingNode {
     this.#isOneByOne = isOneByOne;
   }
 
-  /** All that is read, and the first of what is written, is here. */
+  /** Runs a transaction. All reads and the first write must be on this node's object. */
   transact(
     reads: readonly Place[],
     writes: readonly Place[],
@@ -99,7 +99,7 @@ export class LockingNode {
     this.#send(owner, () => owner.#end([place], takesEffect ? [place] : [], number, () => {}));
   }
 
-  /** Changes what is here of `writes`, then gives the locks back. */
+  /** Applies the local part of `writes`, and then releases the locks. */
   #end(locked: readonly Place[], writes: readonly Place[], number: number, done: () => void): void {
     const here = writes.filter(({ object }) => this.#isHere(object));
     this.client.work(here.length * this.client.model.parameters.operationUs, () => {
@@ -109,7 +109,7 @@ export class LockingNode {
     });
   }
 
-  /** All or none. */
+  /** Acquires all locks or none, and returns whether it acquired them. */
   #lock(places: readonly Place[], number: number): boolean {
     const isRefused = ({ key }: Place): boolean =>
       this.#locked.has(key) || this.#versionOf(key) > number;

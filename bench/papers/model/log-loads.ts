@@ -1,4 +1,7 @@
-/** Loads of the log by itself: tokens, appends and reads as fast as they go, and single operations. */
+/**
+ * Modelled loads on the log itself: tokens and appends at full speed, and the latencies of single
+ * operations.
+ */
 import { unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
@@ -9,12 +12,12 @@ import { type ModelClient, ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 
 export const PAYLOAD = new Uint8Array(8);
-/** Operations that a client has under way: enough to fill the links. */
+/** Operations in flight per client, enough to saturate the links. */
 export const UNDER_WAY = 16;
-/** Entries that are there before the first read. */
+/** The entries per storage unit that exist before the first read. */
 export const ENTRIES_PER_UNIT = 32;
 
-/** Per second. */
+/** Returns the tokens per second. */
 export function tokenRate(clients: number, parameters: ModelParameters): number {
   const log = new ModelLog({ units: parameters.replicas, clients }, parameters);
   const { ended } = closedLoop(log, log.clients, UNDER_WAY, (client, done) =>
@@ -31,7 +34,7 @@ export function appendRate(shape: ModelShape, parameters: ModelParameters): numb
   return ended;
 }
 
-/** One operation of a log that does nothing else, in microseconds. */
+/** Returns the latency of one operation on an idle log, in microseconds. */
 export function latencyOf(
   operation: 'read' | 'append' | 'fill',
   parameters: ModelParameters,
@@ -41,21 +44,21 @@ export function latencyOf(
   fill(log, 1);
   if (operation === 'append') return timed(log, (done) => client.append(PAYLOAD, [], done));
   if (operation === 'read') return timed(log, (done) => client.read(0, done));
-  // An unused token leaves a hole. The client that fills it has looked there before.
+  // An unused token leaves a hole. A client fetches the position before it fills it.
   timed(log, (done) => client.run(token(client), done));
   return timed(log, (done) =>
     client.fetch(1, () => client.run(decidePosition(client.log, 1), done)),
   );
 }
 
-/** Asks the sequencer for the tail; in microseconds. */
+/** Returns the latency of asking the sequencer for the tail, in microseconds. */
 export function tailLatency(shape: ModelShape, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const [client] = log.clients;
   return timed(log, (done) => client.run(tailOf(client), done));
 }
 
-/** Until all units are sealed, each asked by a message of its own, at once; in microseconds. */
+/** Returns the time to seal all units with one concurrent message each, in microseconds. */
 export function sealLatency(units: number, parameters: ModelParameters): number {
   const log = new ModelLog({ units, clients: 1 }, parameters);
   const [client] = log.clients;
@@ -71,7 +74,7 @@ export function sealLatency(units: number, parameters: ModelParameters): number 
   });
 }
 
-/** Reads the whole log, as many entries at once as a client has under way; in microseconds. */
+/** Returns the time to read the whole log with UNDER_WAY reads in flight, in microseconds. */
 export function scanLatency(
   shape: ModelShape,
   entries: number,
@@ -104,7 +107,7 @@ function timed({ time }: ModelLog, begin: (done: () => void) => void): number {
   return (time.now() - beganMs) * 1000;
 }
 
-/** Appends that many, all of them at once. */
+/** Appends `entries` entries concurrently and runs the model until they are complete. */
 export function fill(log: ModelLog, entries: number): void {
   let ended = 0;
   for (let entry = 0; entry < entries; entry++) {
@@ -113,14 +116,14 @@ export function fill(log: ModelLog, entries: number): void {
   log.time.run(Number.POSITIVE_INFINITY, () => ended === entries);
 }
 
-/** Taken, and not used. */
+/** Acquires a token without writing its position. */
 export function* token({ log }: ModelClient): Procedure<Position> {
   const { sequencer: to, epoch } = log.map;
   const { position } = yield* call({ to, type: MessageType.SEQUENCER_NEXT, epoch });
   return position;
 }
 
-/** As the sequencer knows it. */
+/** Asks the sequencer for the tail. */
 export function* tailOf({ log }: ModelClient): Procedure<Position> {
   const { sequencer: to, epoch } = log.map;
   const type = MessageType.SEQUENCER_TAILS;

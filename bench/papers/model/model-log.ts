@@ -1,11 +1,11 @@
 /**
- * A log whose machines are modelled and whose protocol is real: the production sequencer, storage units and
- * clients exchange their own messages, and each message takes time on processors and links.
+ * A log with modelled machines and the real protocol. The production sequencer, storage units and clients
+ * exchange their own messages, and each message takes virtual time on processors and links.
  *
  *   client ── token ──▶ sequencer        client ── entry ──▶ head ── … ──▶ tail of the chain
  *
- * Reads are the exception. In production they look into shared memory; here they cost what they cost the
- * papers, a request and an entry.
+ * Reads are the exception. In production they access shared memory. Here each read is charged what it costs
+ * in the papers: a request, and a reply with the entry.
  */
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
 import { clientActor, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
@@ -30,17 +30,17 @@ import { type Host, Link, Network, Station, VirtualTime } from './virtual-time.t
 export interface ModelShape {
   readonly units: number;
   readonly clients: number;
-  /** The clients share the machines of the storage units, each with a processor of its own. */
+  /** If true, the clients run on the storage units' machines, each with its own processor. */
   readonly isTogether?: boolean;
 }
 
-/** The sequencer's, the units', and one that hosts nothing: none of them has a neighbour. */
+/** One thread for the sequencer, one for the units and an idle one, so that those actors share no thread. */
 const ACTOR_THREADS = 3;
 const SLOTS = 1 << 16;
 const CHUNKS = 2048;
 const CHUNK_BYTES = 1024;
 const SEED = 1;
-/** Neither a request nor an operation ends because a queue is long. */
+/** Timeouts so long that no request or operation expires in a long queue. */
 const TIMES = { ...DEFAULT_TIMES, holeFillMs: 1e6, requestMs: 1e6, operationMs: 1e7 };
 
 export class ModelLog {
@@ -95,7 +95,7 @@ export class ModelLog {
     const words = new Int32Array(messageWords(message));
     encodeMessage(message, words, 0);
     const receiver = this.#hosted.get(message.to);
-    if (receiver === undefined) throw new Error(`there is no such actor: actor=${message.to}`);
+    if (receiver === undefined) throw new Error(`unknown actor: actor=${message.to}`);
     const { headerBytes, entryBytes } = this.parameters;
     const isEntry = message.type === MessageType.UNIT_WRITE;
     const bytes = headerBytes + (isEntry ? entryBytes : 4 * message.extraCount);
@@ -135,7 +135,7 @@ export class ModelLog {
   }
 }
 
-/** The replicas of a chain are in different racks, and units of one rack share a server. */
+/** Places the replicas of a chain in different racks. Within a rack, several units share a server's link. */
 function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
   const { replicas, unitsPerServer, unitUs } = parameters;
   const links = new Map<string, Link>();
@@ -147,7 +147,7 @@ function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
   });
 }
 
-/** Servers pay once for a request, when they get it. */
+/** Creates a host. Costs default to zero, because a server is charged only once per request, on receipt. */
 function hostOn(link: Link, costs: Partial<Host>): Host {
   return { processor: new Station(), link, sendMs: 0, receiveMs: 0, entryMs: 0, ...costs };
 }
@@ -156,11 +156,11 @@ interface Hosting {
   readonly actor: Actor;
   readonly flight: Flight;
   readonly host: Host;
-  /** Positions that it has looked at in the step under way. */
+  /** The positions that the actor has read during its current step. */
   readonly looks: Position[];
 }
 
-/** An actor on its machine; each of its steps is a flight, as on a thread. */
+/** An actor on its modelled machine. Each of its steps runs as a flight, as it does on a real thread. */
 class HostedActor implements ActorContext {
   readonly self: ActorId;
   readonly host: Host;
@@ -209,7 +209,7 @@ class HostedActor implements ActorContext {
   }
 }
 
-/** What a load does by a client. An operation that fails fails the run. */
+/** The interface through which a load uses a modelled client. An error in any operation fails the run. */
 export class ModelClient {
   readonly index: number;
   readonly log: LogClient;
@@ -237,16 +237,15 @@ export class ModelClient {
     this.log.run(procedure, { done, failed });
   }
 
-  /** Occupies the client's processor. */
+  /** Occupies the client's processor for `workUs`, and then calls `done`. */
   work(workUs: number, done: () => void): void {
     const { time } = this.model;
     time.at(this.host.processor.take(time.now(), workUs / 1000), done);
   }
 
   /**
-   * Learns what the stream has below the tail. Entries whose backpointers were followed on the way are
-   * fetched for that, one after the other, unless this client has written them: `done` is told their
-   * positions.
+   * Finds the stream's positions up to the tail. Each entry whose backpointers were followed is fetched, in
+   * sequence, unless this client wrote it. `done` receives the fetched positions.
    */
   sync(stream: StreamReader, done: (fetched: readonly Position[]) => void): void {
     this.run(stream.sync(), () => {
@@ -269,14 +268,14 @@ export class ModelClient {
     this.fetch(position, () => this.readFetched(position, done));
   }
 
-  /** Waits for a client that is still writing it. */
+  /** Reads an entry that was already fetched. Waits if its writer has not finished. */
   readFetched(position: Position, done: (payload: Uint8Array | undefined) => void): void {
     this.run(readPosition(this.log, position), (entry) =>
       done(entry.kind === 'data' ? entry.payload : undefined),
     );
   }
 
-  /** A request to the replica in the client's rack, and its answer: what a look at it costs. */
+  /** Charges the cost of a read: a request to the replica in the client's rack, and its reply. */
   fetch(position: Position, done: () => void): void {
     const { model, host: client } = this;
     const { headerBytes, entryBytes, flashReadUs } = model.parameters;

@@ -17,7 +17,7 @@ const END_MS = 1000;
 
 const model = suite('model');
 
-model('does one thing after the other at a station, and things of one moment in order', () => {
+model('serves jobs at a station in sequence, and simultaneous events in order', () => {
   const time = new VirtualTime();
   const station = new Station();
   const done: string[] = [];
@@ -29,7 +29,7 @@ model('does one thing after the other at a station, and things of one moment in 
   assert.is(time.now(), END_MS);
 });
 
-model('computes the same each time', () => {
+model('is deterministic', () => {
   const load = { ...crossing(20, 2), units: 4 };
   assert.equal(transactionRates(load, TANGO), transactionRates(load, TANGO));
   assert.is(
@@ -38,8 +38,8 @@ model('computes the same each time', () => {
   );
 });
 
-model('is never faster than what limits it', () => {
-  // What was under way when the measurement began may end within it.
+model('is never faster than its bottleneck', () => {
+  // Allow 2 % more, because operations that started before the measurement may complete within it.
   const most = (limit: number, rate: number): void =>
     assert.ok(rate > 0.9 * limit && rate < 1.02 * limit);
   const slow = { ...TANGO, sequencerUs: 20 };
@@ -52,19 +52,19 @@ model('is never faster than what limits it', () => {
   most(1e6 / TANGO.unitUs, appendRate({ units: 2, clients: 4 }, TANGO));
 });
 
-model('takes as long for an operation as its messages do', () => {
+model('charges an operation for each of its sequential messages', () => {
   const still = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
   const slower = { ...still, delayUs: still.delayUs + 1000 };
   const messages = (operation: 'read' | 'append' | 'fill'): number =>
     Math.round((latencyOf(operation, slower) - latencyOf(operation, still)) / 1000);
   assert.is(messages('read'), 2);
-  // A token, then one replica after the other.
+  // One round trip for the token, and one for each replica.
   assert.is(messages('append'), 6);
   assert.is(messages('fill'), 6);
-  assert.ok(sealLatency(16, still) < 2 * sealLatency(4, still), 'units are sealed side by side');
+  assert.ok(sealLatency(16, still) < 2 * sealLatency(4, still), 'units are sealed concurrently');
 });
 
-model('aborts what has read an old version, and more of it where there are few keys', () => {
+model('aborts stale reads, and more often with fewer keys', () => {
   const shareOf = (keys: number): number => {
     const { ended, tookEffect } = transactionRates(
       { ...replicatedMap(2, keys, 'uniform'), units: 2 },
@@ -76,7 +76,7 @@ model('aborts what has read an old version, and more of it where there are few k
   assert.ok(shareOf(10) < shareOf(1000));
 });
 
-model('is slower where transactions concern several nodes, with a log and with locks', () => {
+model('is slower if transactions span nodes, both with the log and with locks', () => {
   const units = 4;
   for (const rates of [transactionRates, lockingRates]) {
     const none = rates({ ...crossing(0, 2), units }, TANGO).tookEffect;
@@ -84,20 +84,20 @@ model('is slower where transactions concern several nodes, with a log and with l
   }
 });
 
-inLongRun(model)('is slower where all nodes change one map', () => {
+inLongRun(model)('is slower if all nodes write one map', () => {
   const units = 4;
   const apart = transactionRates(ownMaps(4, units), TANGO).tookEffect;
   assert.ok(transactionRates({ ...commonMap(100), units }, TANGO).tookEffect < apart);
 });
 
-model('gets less done with locks where a node waits for others one by one', () => {
+model('is slower with locks if a node does nothing while it waits', () => {
   const rateOf = (percent: number, isOneByOne: boolean): number =>
     lockingRates({ ...crossing(percent, 3), units: 4 }, TANGO, isOneByOne).tookEffect;
   assert.is(rateOf(0, true), rateOf(0, false));
   assert.ok(rateOf(50, true) < rateOf(50, false) / 2);
 });
 
-model('executes what all replicas propose, until one cannot keep up', () => {
+model('executes the commands of all replicas until a replica is saturated', () => {
   const load = { units: 4, replicas: 2, proposedPerS: 7000, perEntry: 7 };
   const near = (rate: number, expected: number): void =>
     assert.ok(rate > 0.9 * expected && rate < 1.1 * expected, `${rate} of ${expected}`);
@@ -107,7 +107,7 @@ model('executes what all replicas propose, until one cannot keep up', () => {
   assert.ok(slow > 2000 && slow <= 1e6 / operationUs, String(slow));
 });
 
-model('gets and puts several keys for what they cost the log, and no faster than the map', () => {
+model('limits multi-gets by log reads and multi-puts by the map service', () => {
   const shape = { units: 4, clients: 8 };
   const [one, four] = [1, 4].map((keys) => multiGetRate(shape, keys, CORFU));
   assert.ok(one > 3.5 * four && one < 4.5 * four, `${one}, ${four}`);
@@ -116,19 +116,19 @@ model('gets and puts several keys for what they cost the log, and no faster than
   assert.ok(puts > 0.9 * (1e6 / mapUs) && puts < 1.1 * (1e6 / mapUs), String(puts));
 });
 
-model('writes more where writes share entries', () => {
+model('writes faster if writes share entries', () => {
   const load = { units: 4, window: 64, writeRatio: 1 };
   const alone = rateOfOneView(load, { ...TANGO, recordsPerEntry: 1 });
   assert.ok(rateOfOneView(load, TANGO) > 2 * alone);
 });
 
-model('reads as often as it is asked to while there is room', () => {
+model('reaches the target read rate below saturation', () => {
   const load = { units: 4, readers: 2, readsPerS: 10_000, writesPerS: 10_000 };
   const rate = readRateOfRegister(load, TANGO);
   assert.ok(rate > 19_000 && rate < 21_000, String(rate));
 });
 
-model('decides each transaction alike at every node, decision records included', () => {
+model('decides each transaction identically on every node, using decision records', () => {
   const log = new ModelLog({ units: 4, clients: 3 }, TANGO);
   const batches: Batch[] = [];
   const COMMON = 3;

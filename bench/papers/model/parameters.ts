@@ -1,37 +1,37 @@
 /**
- * What the model takes for granted: service times of the machines that the papers used. Each is given by a
- * paper's setup, or follows from one of its figures, which the model then cannot be said to predict. There is
- * one set for all experiments of a paper.
+ * The model's assumptions: the service times of the machines in the papers. Each value comes from a paper's
+ * setup or is calibrated from one of its results, which then does not count as a prediction. All
+ * experiments of a paper use the same set.
  */
 
-/** Times in microseconds; 0: there is no such thing, or something else limits it. */
+/** Times are in microseconds. A value of 0 means that the cost does not exist or is never the bottleneck. */
 export interface ModelParameters {
-  /** Of each machine, in each direction. */
+  /** The bandwidth of each machine, in each direction. */
   readonly linkMbps: number;
   readonly entryBytes: number;
-  /** Of every message, whatever it carries. */
+  /** The overhead of every message. */
   readonly headerBytes: number;
-  /** From one machine to another, beside the time on the links. */
+  /** The latency between two machines, excluding transmission time. */
   readonly delayUs: number;
-  /** Of a client's processor, for each message that it sends or gets. */
+  /** Client CPU time per message sent or received. */
   readonly messageUs: number;
-  /** Of a client's processor, for each key that it reads, locks or changes in a view. */
+  /** Client CPU time per key that is read, locked or changed in a view. */
   readonly operationUs: number;
-  /** Of the sequencer, for each request. */
+  /** Sequencer CPU time per request. */
   readonly sequencerUs: number;
-  /** Of a storage unit, for each entry that it reads or writes: one after the other. */
+  /** Storage unit CPU time per entry read or written. A unit handles one entry at a time. */
   readonly unitUs: number;
-  /** Until the entry is read from, or written to, the flash: many at a time. */
+  /** The latency of reading or writing an entry in flash. Flash serves many requests concurrently. */
   readonly flashReadUs: number;
   readonly flashWriteUs: number;
-  /** Of the map of CORFU-Store, for each multi-put. */
+  /** CPU time of CORFU-Store's map service per multi-put. */
   readonly mapUs: number;
-  /** Storage units that share the link of a server. */
+  /** The number of storage units that share a server's link. */
   readonly unitsPerServer: number;
-  /** Client processes that share the link of a machine. */
+  /** The number of client processes that share a machine's link. */
   readonly clientsPerMachine: number;
   readonly replicas: number;
-  /** Commit records that share an entry. */
+  /** The number of commit records per entry. */
   readonly recordsPerEntry: number;
 }
 
@@ -84,17 +84,17 @@ const OF_BOTH: Origins = {
   recordsPerEntry: 'setup',
 };
 
-/** Where each comes from. */
+/** The source of each parameter. */
 export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   [
     CORFU,
     {
       ...OF_BOTH,
       delayUs: 'C1, read from RAM by TCP',
-      operationUs: 'C9: one replica plays 70K commands/s; less the messages of their entries',
+      operationUs: 'C9: one replica plays 70K commands/s; minus the messages for their entries',
       sequencerUs: 'C10: 200K tokens/s',
-      flashReadUs: 'C1, read from flash less read from RAM',
-      flashWriteUs: 'C1, append to flash less append to RAM, for each of two replicas',
+      flashReadUs: 'C1, read from flash minus read from RAM',
+      flashWriteUs: 'C1, append to flash minus append to RAM, for each of two replicas',
       mapUs: 'C8, text: 50K multi-puts/s',
     },
   ],
@@ -110,7 +110,7 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
   ],
 ]);
 
-/** Points of the papers that a parameter follows from: by experiment and series, the x of each. */
+/** The calibration points: for each experiment and series, the x values from which a parameter is derived. */
 const GIVEN: Readonly<Record<string, readonly number[]>> = {
   'C1 read': [1, 2],
   'C1 append': [1],

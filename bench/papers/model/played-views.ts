@@ -1,7 +1,7 @@
 /**
- * The views of a modelled node, and which commits take effect. Entries come in the order of the log. A
- * commit whose decision is not known yet holds up only what touches the same keys: since each key has a
- * version of its own, the others can be decided without it.
+ * The views of a modelled node, and the logic that decides commits. Entries arrive in log order. An
+ * undecided commit blocks only commits that touch the same keys: each key has its own version, so the other
+ * commits can be decided independently.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 
@@ -13,17 +13,17 @@ export interface Place {
 export interface Commit {
   readonly reads: readonly (Place & { readonly version: number })[];
   readonly writes: readonly Place[];
-  /** A node applies it that cannot decide it. */
+  /** True if some node must apply the commit but cannot decide it, and therefore needs a decision record. */
   readonly needsDecision: boolean;
 }
 
-/** Told once, when the commit is decided here. */
+/** Called once, when this node decides the commit. */
 export type Decided = (takesEffect: boolean) => void;
 
 interface Open {
   readonly position: Position;
   readonly commit: Commit;
-  /** All that it reads or writes. */
+  /** All keys that the commit reads or writes. */
   readonly places: readonly number[];
   readonly decided: Decided;
 }
@@ -33,33 +33,38 @@ const KEYS_MAX = 2 ** 32;
 export class PlayedViews {
   readonly #views: ReadonlyMap<number, Map<number, Position>>;
   readonly #decisions = new Map<Commit, boolean>();
-  /** Not decided, in the order of the log. */
+  /** The undecided commits, in log order. */
   #open: Open[] = [];
-  /** Places that open commits touch. */
+  /** The keys that undecided commits touch. */
   readonly #held = new Set<number>();
-  /** Made in the views so far. */
+  /** The number of writes applied to the views so far. */
   changes = 0;
 
   constructor(hosted: readonly number[]) {
     this.#views = new Map(hosted.map((object) => [object, new Map()]));
   }
 
-  /** Of the key as it is now; -1: it was never written. */
+  /** Returns the current version of a key, or -1 if it was never written. */
   versionOf({ object, key }: Place): Position {
     return this.#views.get(object)?.get(key) ?? -1;
   }
 
-  /** Everything below it is decided and applied; Infinity: all that was played. */
+  /**
+   * The position of the first undecided commit, or Infinity if all played commits are decided and applied.
+   */
   get openFrom(): Position {
     return this.#open[0]?.position ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The next commit of the log. */
+  /** Plays the next commit of the log. */
   play(position: Position, commit: Commit, decided: Decided): void {
     this.#tryDecide({ position, commit, places: placesOf(commit), decided });
   }
 
-  /** What decision records say, however far ahead they are. */
+  /**
+   * Adds the contents of a decision record, which may be far ahead of playback, and retries undecided
+   * commits.
+   */
   learn(decisions: ReadonlyMap<Commit, boolean>): void {
     for (const [commit, takesEffect] of decisions) this.#decisions.set(commit, takesEffect);
     if (decisions.size === 0 || this.#open.length === 0) return;
@@ -82,7 +87,7 @@ export class PlayedViews {
   }
 
   #outcomeOf({ commit, places }: Open): boolean | undefined {
-    // Others' changes in the same entry are none of this node's business.
+    // Ignore a commit that only writes objects that this node does not host.
     if (!commit.writes.some(({ object }) => this.#views.has(object))) return false;
     if (this.#held.size > 0 && places.some((place) => this.#held.has(place))) return undefined;
     if (commit.reads.every(({ object }) => this.#views.has(object))) {

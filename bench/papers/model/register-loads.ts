@@ -1,4 +1,4 @@
-/** Loads of a register: views of it that are read while a client writes it. */
+/** Modelled loads on a register: clients read their views while one client writes. */
 import { closedLoop, DONE, perSecond } from './closed-loop.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
@@ -7,14 +7,14 @@ import { nodesOf, type TangoNode } from './tango-node.ts';
 
 const REGISTER = 0;
 /**
- * Operations that a client has under way at most, if it begins them by the clock; and what the reader of T3
- * has, as latency times rate in the paper.
+ * The maximum number of operations in flight for a paced client. It is also the window of the reader in T3,
+ * derived from latency times rate in the paper.
  */
 const UNDER_WAY = 32;
 
 /**
- * T2: one client with `window` operations under way, of which a share are writes. Operations a second; the
- * latency is the window divided by it.
+ * T2: one client has `window` operations in flight, and a fraction of them are writes. Returns the
+ * operations per second. The latency is the window divided by that rate.
  */
 export function rateOfOneView(
   load: { readonly units: number; readonly window: number; readonly writeRatio: number },
@@ -30,7 +30,7 @@ export function rateOfOneView(
   }).ended;
 }
 
-/** Writes that come while the processor is busy share an entry, as many as it has room for. */
+/** Batches the writes that arrive while the processor is busy into shared entries. */
 class SharedEntries {
   readonly #node: TangoNode;
   readonly #recordsMax: number;
@@ -57,7 +57,7 @@ class SharedEntries {
   }
 }
 
-/** T3: one client writes by the clock, another one reads as fast as it can: reads a second. */
+/** T3: one client writes at a fixed rate, and another reads at full speed. Returns the reads per second. */
 export function readRateOfSecondView(
   units: number,
   writesPerS: number,
@@ -69,7 +69,7 @@ export function readRateOfSecondView(
   return closedLoop(log, [reader], UNDER_WAY, (node, ended) => node.read(() => ended(DONE))).ended;
 }
 
-/** Their latency in microseconds, by Little's law. */
+/** Returns the latency of those reads in microseconds, by Little's law. */
 export function latencyOfSecondView(readsPerS: number): number {
   return (UNDER_WAY / readsPerS) * 1e6;
 }
@@ -77,12 +77,12 @@ export function latencyOfSecondView(readsPerS: number): number {
 export interface RegisterLoad {
   readonly units: number;
   readonly readers: number;
-  /** Of each reader, and of the one writer, per second. */
+  /** The target rates of each reader and of the single writer. */
   readonly readsPerS: number;
   readonly writesPerS: number;
 }
 
-/** T4: one writer, and readers that each have a view. Reads per second of all readers together. */
+/** T4: one writer, and readers with one view each. Returns the total reads per second. */
 export function readRateOfRegister(load: RegisterLoad, parameters: ModelParameters): number {
   const { units, readers, readsPerS, writesPerS } = load;
   const log = new ModelLog({ units, clients: readers + 1 }, parameters);
@@ -100,7 +100,7 @@ export function readRateOfRegister(load: RegisterLoad, parameters: ModelParamete
   return perSecond(log, () => ended);
 }
 
-/** T13: until a new client has played `entries` entries, in microseconds. */
+/** T13: returns the time for a new client to play `entries` entries, in microseconds. */
 export function catchUpLatency(
   units: number,
   entries: number,
@@ -125,7 +125,7 @@ export function catchUpLatency(
   return (time.now() - beganMs) * 1000;
 }
 
-/** Of the register, in one entry. */
+/** Returns `count` writes of the register, for one entry. */
 function writes(count: number): Commit[] {
   const write = { reads: [], writes: [{ object: REGISTER, key: 0 }], needsDecision: false };
   return Array.from({ length: count }, () => write);
@@ -136,7 +136,7 @@ function writeByTheClock(log: ModelLog, node: TangoNode, perS: number, perEntry:
   byTheClock(log, perS / perEntry, (done) => node.commit(entry, done));
 }
 
-/** Begins `operation` so many times a second, unless UNDER_WAY of them have not ended. */
+/** Starts `operation` `perS` times per second, but skips a start while UNDER_WAY operations are in flight. */
 function byTheClock({ time }: ModelLog, perS: number, operation: (done: () => void) => void): void {
   if (perS === 0) return;
   let underWay = 0;

@@ -1,11 +1,11 @@
-/** CORFU-Store: keys whose values are entries, and a service that maps keys to them. */
+/** Models CORFU-Store: values are log entries, and a map service maps keys to their positions. */
 import { afterAll, closedLoop, DONE } from './closed-loop.ts';
 import { ENTRIES_PER_UNIT, fill, PAYLOAD, UNDER_WAY } from './log-loads.ts';
 import { ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 import { type Host, Link, Station } from './virtual-time.ts';
 
-/** Multi-gets a second: a read of the log for each key, all at once. With one key, reads of the log. */
+/** Returns the multi-gets per second. Each reads the log once per key, concurrently. */
 export function multiGetRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const entries = ENTRIES_PER_UNIT * shape.units;
@@ -16,7 +16,10 @@ export function multiGetRate(shape: ModelShape, keys: number, parameters: ModelP
   }).ended;
 }
 
-/** Multi-puts a second: an append for each key, then one to commit, then the map learns of it. */
+/**
+ * Returns the multi-puts per second. Each appends once per key, appends a commit, and notifies the map
+ * service.
+ */
 export function multiPutRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
   const log = new ModelLog(shape, parameters);
   const { headerBytes, mapUs } = parameters;

@@ -1,37 +1,39 @@
 /**
- * A client of objects as the Tango paper describes it, on the production log client: commit records share
- * an entry, which goes to the streams of all that they write; the streams are played in the order of the
- * log, and each commit is decided by the versions of what it has read.
+ * Models a Tango client as the paper describes it, on top of the production log client. Several commit
+ * records share an entry, which is appended to the streams of all objects that they write. Streams are
+ * played in log order, and each commit is decided by the versions that it read.
  *
- *   streams' tails ─▶ fetch all that is new ─▶ apply in order ─▶ decision records of own commits
+ *   stream tails ─▶ fetch new entries ─▶ apply in order ─▶ append decision records for own commits
  *
- * A node that has no view of something that was read waits for the decision record, which the committing node
- * appends. What the records say is in a table, and the log has their number there: an entry costs the same
- * whatever is in it.
+ * A node that lacks a view of an object that a commit read waits for the decision record, which the
+ * committing node appends. The records are stored in a table, and an entry contains only its index in that
+ * table, because an entry costs the same whatever it contains.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { StreamReader } from '../../../runtime/log/stream-reader.ts';
 import type { ModelClient, ModelLog } from './model-log.ts';
 import { type Commit, PlayedViews } from './played-views.ts';
 
-/** What an entry holds. */
+/** The contents of one entry. */
 export interface Batch {
   readonly commits: readonly Commit[];
-  /** What was decided elsewhere. */
+  /** Decision records: the outcomes of commits that the writer has decided. */
   readonly decisions: ReadonlyMap<Commit, boolean>;
   readonly writer: TangoNode;
-  /** Told whether each commit took effect; in the order of `commits`. */
+  /** Called with the outcome of each commit, in the order of `commits`. */
   readonly done: (outcomes: readonly boolean[]) => void;
 }
 
 interface Known {
   readonly position: Position;
-  /** undefined: it is being fetched. */
+  /** Undefined while the entry is being fetched. */
   batch: Batch | undefined;
 }
 
 interface Read {
-  /** All below it has to be applied; Infinity until the tail was asked for. */
+  /**
+   * The read waits until all entries below this position are applied. Infinity until the tail is requested.
+   */
   limit: Position;
   readonly done: () => void;
 }
@@ -40,23 +42,23 @@ const NOTHING_DECIDED: ReadonlyMap<Commit, boolean> = new Map();
 
 export class TangoNode {
   readonly client: ModelClient;
-  /** Of all nodes. */
+  /** The table of batches, shared by all nodes. */
   readonly #batches: Batch[];
   readonly views: PlayedViews;
   readonly #streams: readonly StreamReader[];
-  /** Appended here: they need not be fetched. */
+  /** The entries that this node appended. It does not need to fetch them. */
   readonly #own = new Map<Position, Batch>();
-  /** Fetched for their backpointers. */
+  /** The positions that were already fetched for their backpointers. */
   readonly #fetched = new Set<Position>();
-  /** Not applied yet, in the order of the log. */
+  /** The known entries that are not yet applied, in log order. */
   readonly #ahead: Known[] = [];
   #reads: Read[] = [];
-  /** The streams are known below it. */
+  /** The streams are synced up to this position. */
   #limit: Position = 0;
-  /** One past the last own commit that has to be decided. */
+  /** One past the position of this node's last commit that needs a decision. */
   #wanted: Position = 0;
   #isAsking = false;
-  /** Of the work under way: own commits that others wait for, and whom to tell. */
+  /** Results of the current `#work` call: decisions that other nodes wait for, and callbacks to run. */
   #decided = new Map<Commit, boolean>();
   #ended: (() => void)[] = [];
 
@@ -67,15 +69,15 @@ export class TangoNode {
     this.#streams = hosted.map((object) => new StreamReader(client.log, object, 0));
   }
 
-  /** Appends the commits in one entry. Those that have read nothing need no playback to take effect. */
+  /** Appends the commits in one entry. Commits without reads take effect without playback. */
   commit(commits: readonly Commit[], done: (outcomes: readonly boolean[]) => void): void {
     this.#append({ commits, decisions: NOTHING_DECIDED, writer: this, done }, commits);
   }
 
-  /** A linearizable read: `done` once all that was in the log at the call is applied. */
+  /** A linearizable read. Calls `done` once all entries that were in the log at the call are applied. */
   read(done: () => void): void {
     this.#reads.push({ limit: Number.POSITIVE_INFINITY, done });
-    // Together with whatever else is called at this moment.
+    // Defer the sync, so that all reads of this instant share it.
     this.client.model.time.after(0, () => this.#ask());
   }
 
@@ -92,15 +94,15 @@ export class TangoNode {
     });
   }
 
-  /** A read that comes while the streams are asked is served by the next time. */
+  /** Syncs the streams if necessary. A read that arrives during a sync is served by the next sync. */
   #ask(): void {
-    // A decision record will come.
+    // If a commit is undecided, continue syncing until its decision record arrives.
     const isStuck = this.views.openFrom !== Number.POSITIVE_INFINITY;
     const isNeeded = isStuck || this.#wanted > this.#limit || this.#reads.some(isUnasked);
     if (this.#isAsking || !isNeeded) return;
     this.#isAsking = true;
     const asked = this.#reads.filter(isUnasked);
-    // BEFORE the streams are asked: each of them then knows all that it has below.
+    // Read the tail BEFORE syncing, so that every stream then knows all its entries below that tail.
     const limit = this.client.log.tail();
     for (const read of asked) read.limit = limit;
     let left = this.#streams.length;
@@ -134,11 +136,14 @@ export class TangoNode {
   }
 
   #batchOf(payload: Uint8Array | undefined): Batch {
-    if (payload === undefined) throw new Error('every position of the model holds an entry');
+    if (payload === undefined) throw new Error('the model read a position without an entry');
     return this.#batches[new Uint32Array(payload.slice().buffer)[0]];
   }
 
-  /** `decisions` are looked at ahead of their turn, since what comes before waits for them. */
+  /**
+   * Applies the fetched entries. `decisions` are applied out of order, because earlier commits wait for
+   * them.
+   */
   #apply(decisions = NOTHING_DECIDED): void {
     const { views } = this;
     if (decisions.size > 0) this.#work(() => views.learn(decisions));
@@ -154,7 +159,7 @@ export class TangoNode {
     this.#work(() => this.#ended.push(...reads.map(({ done }) => done)), reads.length);
   }
 
-  /** The processor is busy with what `play` has changed, and with `reads`, before the result. */
+  /** Runs `play`, charges the processor for its writes and for `reads`, and then delivers the results. */
   #work(play: () => void, reads = 0): void {
     const { changes } = this.views;
     const decided = new Map<Commit, boolean>();
@@ -189,7 +194,7 @@ export class TangoNode {
   }
 }
 
-/** A node for each client, all in one log. */
+/** Creates one node per client of the log. */
 export function nodesOf(log: ModelLog, hosts: (node: number) => readonly number[]): TangoNode[] {
   const batches: Batch[] = [];
   return log.clients.map((client) => new TangoNode(client, hosts(client.index), batches));
@@ -199,7 +204,7 @@ function isUnasked({ limit }: Read): boolean {
   return limit === Number.POSITIVE_INFINITY;
 }
 
-/** What has read nothing takes effect wherever it is in the log. */
+/** A commit without reads takes effect at any position, so it needs no playback. */
 function needsPlayback({ commits }: Batch): boolean {
   return commits.some(({ reads }) => reads.length > 0);
 }

@@ -1,4 +1,4 @@
-/** The transactions of the Tango paper: three reads, and three writes of other keys. */
+/** The transactions of the Tango paper: three reads, and three writes to other keys. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { type Distribution, zipfOf } from '../../harness/random.ts';
 import type { Place } from './played-views.ts';
@@ -7,12 +7,12 @@ import type { Drawn, TransactionLoad } from './transaction-rates.ts';
 const READS = 3;
 const WRITES = 3;
 const KEYS = 100_000;
-/** Of the logs of 18 servers. */
+/** The paper's default log has 18 storage servers. */
 const SERVERS = 18;
 const CLIENTS = 18;
 const CLIENTS_OF_COMMON = 4;
 
-/** T5: one map that each node has whole. */
+/** T5: one map that is fully replicated on every node. */
 export function replicatedMap(
   nodes: number,
   keys: number,
@@ -27,7 +27,7 @@ export function replicatedMap(
   };
 }
 
-/** T6: a map for each node. */
+/** T6: a separate map for each node. */
 export function ownMaps(nodes: number, units: number): TransactionLoad {
   return {
     ...{ units, nodes },
@@ -36,7 +36,7 @@ export function ownMaps(nodes: number, units: number): TransactionLoad {
   };
 }
 
-/** T7: some transactions write a key of another node's map, which has no view of what they read. */
+/** T7: some transactions write to another node's map. That node has no view of the keys that they read. */
 export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
   return {
     ...ownMaps(nodes, SERVERS),
@@ -49,7 +49,7 @@ export function crossing(percent: number, nodes = CLIENTS): TransactionLoad {
   };
 }
 
-/** T9: moves of a node from a client's namespace to that of another one. */
+/** T9: transactions that move a namespace node from one client's namespace to another's. */
 export function moves(nodes = CLIENTS): TransactionLoad {
   return {
     ...ownMaps(nodes, SERVERS),
@@ -61,7 +61,7 @@ export function moves(nodes = CLIENTS): TransactionLoad {
   };
 }
 
-/** T8: some transactions read and write a key of a map that all nodes have beside their own. */
+/** T8: some transactions also read and write a key of a map that all nodes share. */
 export function commonMap(percent: number): TransactionLoad {
   const common = CLIENTS_OF_COMMON;
   return {
@@ -84,7 +84,7 @@ function withLast(places: readonly Place[], object: number, random: Random): Pla
   return [...places.slice(0, -1), { object, key: random.below(KEYS) }];
 }
 
-/** Keys that differ from each other. */
+/** Draws a transaction on distinct keys of one object. */
 function drawOn(object: number, choose: () => number): Drawn {
   const keys = new Set<number>();
   while (keys.size < READS + WRITES) keys.add(choose());

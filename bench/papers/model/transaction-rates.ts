@@ -1,4 +1,4 @@
-/** How many transactions a second there are, by the log and by locks. */
+/** Computes modelled transaction rates, with the shared log and with two-phase locking. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { closedLoop, type Rates } from './closed-loop.ts';
 import { LockingNode } from './locking-node.ts';
@@ -8,17 +8,17 @@ import type { Commit, Place } from './played-views.ts';
 import { nodesOf, type TangoNode } from './tango-node.ts';
 
 /**
- * Transactions that a client has under way, which the paper does not say: with 2 clients its latency times
- * its rate is 58 each (T5).
+ * Transactions in flight per client. The paper does not state this number, but with 2 clients in T5, its
+ * latency times its rate gives 58 per client.
  */
 export const UNDER_WAY = 64;
 
 export interface TransactionLoad {
   readonly units: number;
   readonly nodes: number;
-  /** The nodes share the machines of the storage units. */
+  /** If true, the nodes run on the storage units' machines. */
   readonly isTogether?: boolean;
-  /** Objects that a node has views of. */
+  /** Returns the objects of which a node has views. */
   readonly hosts: (node: number) => readonly number[];
   readonly draw: (node: number, random: Random) => Drawn;
 }
@@ -26,11 +26,11 @@ export interface TransactionLoad {
 export interface Drawn {
   readonly reads: readonly Place[];
   readonly writes: readonly Place[];
-  /** A node hosts what is written, but not all that is read. */
+  /** True if some node hosts a written object but not all objects that were read. */
   readonly needsDecision: boolean;
 }
 
-/** By the log: each node plays what concerns its objects. */
+/** Returns the rates with the shared log, where each node plays the streams of its objects. */
 export function transactionRates(load: TransactionLoad, parameters: ModelParameters): Rates {
   const { units, nodes: clients, isTogether = false } = load;
   const log = new ModelLog({ units, clients, isTogether }, parameters);
@@ -50,8 +50,8 @@ export function transactionRates(load: TransactionLoad, parameters: ModelParamet
 }
 
 /**
- * By locks: each object is hosted by the node whose index is its own. `isOneByOne`: a node that has asked
- * another one for a lock begins nothing else until it has an answer.
+ * Returns the rates with two-phase locking, where node i owns object i. If `isOneByOne` is true, a node
+ * starts no other transaction while it waits for a remote lock.
  */
 export function lockingRates(
   load: TransactionLoad,

@@ -1,6 +1,6 @@
 /**
- * Time that passes only when something happens, and what takes it: stations that do one thing after the
- * other, such as a processor, or one direction of a link.
+ * A discrete-event simulation: a virtual clock, and stations that serve one job at a time, such as a
+ * processor or one direction of a link.
  */
 import { EventQueue } from '../../../actors/testing/simulation/event-queue.ts';
 
@@ -8,12 +8,12 @@ export class VirtualTime {
   readonly #queue = new EventQueue<() => void>();
   #now = 0;
 
-  /** Milliseconds. */
+  /** Returns the virtual time in milliseconds. */
   now(): number {
     return this.#now;
   }
 
-  /** What is due at the same time happens in the order of the calls. */
+  /** Schedules an action. Actions with the same time run in the order in which they were scheduled. */
   at(timeMs: number, action: () => void): void {
     this.#queue.push(Math.max(timeMs, this.#now), 0, action);
   }
@@ -22,7 +22,7 @@ export class VirtualTime {
     this.at(this.#now + delayMs, action);
   }
 
-  /** Until then, or until `isDone()`. */
+  /** Runs events until the time `untilMs`, or until `isDone()` returns true. */
   run(untilMs: number, isDone: () => boolean = () => false): void {
     while (!isDone()) {
       const next = this.#queue.nextTime;
@@ -39,27 +39,27 @@ export class VirtualTime {
 export class Station {
   #freeAt = 0;
 
-  /** Queues `workMs` of work now; returns when it will be done. */
+  /** Queues `workMs` of work and returns the time at which it will be finished. */
   take(nowMs: number, workMs: number): number {
     this.#freeAt = Math.max(this.#freeAt, nowMs) + workMs;
     return this.#freeAt;
   }
 }
 
-/** Full duplex. */
+/** A full-duplex network link. */
 export class Link {
   readonly outgoing = new Station();
   readonly incoming = new Station();
 }
 
-/** A process on a machine: others may share its link. The times are its processor's, in milliseconds. */
+/** A process on a machine, which may share its link with other processes. Costs are CPU milliseconds. */
 export interface Host {
   readonly processor: Station;
   readonly link: Link;
-  /** For each message that it sends, and for each one that it gets. */
+  /** The cost of each message that the process sends or receives. */
   readonly sendMs: number;
   readonly receiveMs: number;
-  /** For each request that reads or writes an entry. */
+  /** The cost of each request that reads or writes an entry. */
   readonly entryMs: number;
 }
 
@@ -67,7 +67,7 @@ export interface Transfer {
   readonly from: Host;
   readonly to: Host;
   readonly bytes: number;
-  /** It asks for an entry to be read or written. */
+  /** True if the message is a request to read or write an entry. */
   readonly isOfEntry?: boolean;
 }
 
@@ -82,7 +82,7 @@ export class Network {
     this.#bytesPerMs = (linkMbps * 1e6) / 8 / 1000;
   }
 
-  /** sender's processor ─▶ its link ─▶ delay ─▶ receiver's link ─▶ its processor ─▶ `arrived` */
+  /** Sends a message: sender's CPU ─▶ its link ─▶ delay ─▶ receiver's link ─▶ its CPU ─▶ `arrived`. */
   transfer({ from, to, bytes, isOfEntry = false }: Transfer, arrived: () => void): void {
     const time = this.#time;
     const linkMs = bytes / this.#bytesPerMs;

@@ -1,18 +1,19 @@
 /**
- * Axes of the plots. Values are placed on them here, as logarithms or nines, so that uPlot has linear scales
- * only. Every function is put into the page as source, and so uses nothing but the others.
+ * The axes of the plots. Values are mapped to logarithmic or percentile coordinates here, so uPlot only
+ * sees linear scales. The source of every function is embedded in the page, so a function may use only
+ * other functions of this folder.
  */
 import type { Axis, Panel } from '../plot.ts';
 import { showBytes, showValue } from './numbers.ts';
 
-/** Where a value is on its axis. */
+/** Maps a value to its coordinate on an axis. */
 export function placeOn(axis: Axis, value: number): number {
   if (axis.scale === 'log') return Math.log10(Math.max(value, 1e-9));
   if (axis.scale === 'percentile') return -Math.log10(1 - value / 100);
   return value;
 }
 
-/** First and last place of an axis that shows everything that was measured. */
+/** Returns the first and last coordinate of an axis that covers all measured values. */
 export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
   const axis = panel[side];
   if (axis.words) return [-0.5, axis.words.length - 0.5];
@@ -43,14 +44,16 @@ export function extentOf(panel: Panel, side: 'x' | 'y'): [number, number] {
   }
   if (axis.scale === 'percentile') return [0, Math.max(most, 1)];
   if (most === 0) return [Math.min(least, 0), 1];
-  // Room for the start of a guide, which may go far beyond what was measured.
+  // Leave space for the start of a guide line, which may extend far beyond the measured values.
   const end = Math.max(most, Math.min(guide, most * 1.2));
   if (side === 'x') return [Math.min(least, 0), end * (axis.unit === 'ms' ? 1 : 1.06)];
-  // Events are named at the top.
+  // Leave space at the top for the labels of events.
   return [Math.min(least, 0), end * (panel.events ? 1.16 : 1.06)];
 }
 
-/** Places to label on a plot of so many pixels: next to each other as far as the labels have room. */
+/**
+ * Returns the tick coordinates of a horizontal axis that is `width` pixels wide, so that no labels overlap.
+ */
 export function ticksAcross(axis: Axis, from: number, to: number, width: number): number[] {
   const labels = (axis.ticks ?? []).map((value) => labelAt(axis, placeOn(axis, value)));
   const longest = Math.max(...labels.map((label) => label.length));
@@ -58,12 +61,15 @@ export function ticksAcross(axis: Axis, from: number, to: number, width: number)
   return ticksBetween(axis, from, to, width - 80, space);
 }
 
-/** The same above each other. */
+/** Returns the tick coordinates of a vertical axis that is `height` pixels high. */
 export function ticksUp(axis: Axis, from: number, to: number, height: number): number[] {
   return ticksBetween(axis, from, to, height - 40, 28);
 }
 
-/** Places to label between two others, at least `space` apart where the whole axis is `length` long. */
+/**
+ * Returns ticks between `from` and `to` that are at least `space` pixels apart on an axis of `length`
+ * pixels.
+ */
 export function ticksBetween(
   axis: Axis,
   from: number,
@@ -91,7 +97,7 @@ export function ticksBetween(
   return Array.from({ length: Math.max(count, 0) }, (_one, index) => (first + index) * step);
 }
 
-/** 1, 2, 5, 10 … or 1, 3, 10 … or whole tens, as there is room. */
+/** Returns ticks at 1, 2, 5, 10 …, at 1, 3, 10 … or at powers of ten, depending on the available space. */
 export function logarithmicTicks(from: number, to: number, apart: number): number[] {
   const digits = apart < 0.3 ? [1, 2, 5] : apart < 0.47 ? [1, 3] : [1];
   const stride = Math.max(1, Math.ceil(apart));
@@ -114,7 +120,7 @@ export function thinOut(places: readonly number[], apart: number): number[] {
   return kept;
 }
 
-/** The text at a place of an axis. */
+/** Returns the label for a coordinate on an axis. */
 export function labelAt(axis: Axis, place: number): string {
   if (axis.words) return axis.words[place] ?? '';
   if (axis.scale === 'percentile') {
@@ -122,10 +128,10 @@ export function labelAt(axis: Axis, place: number): string {
   }
   if (place === 0 && axis.scale === 'linear') return '0';
   const value = axis.scale === 'log' ? 10 ** place : place;
-  // Powers and sums of tenths are a little off: 5.000000000000001.
+  // Remove floating-point noise such as 5.000000000000001.
   const exact = Number(value.toPrecision(9));
   if (axis.unit === 'bytes') return showBytes(exact);
-  // 1.50 M is 1.5 M on an axis, which does not say how exact it is.
+  // Drop trailing zeros, because an axis label implies no precision: 1.50 M becomes 1.5 M.
   return showValue(exact, axis.unit)
     .replace(/(\.\d*?)0+(?!\d)/, '$1')
     .replace(/\.(?!\d)/, '');

@@ -1,6 +1,6 @@
 /**
- * The few things of a browser and of uPlot that the page uses. The DOM library of TypeScript would be there
- * for all of the source, where `name` or `event` are then no mistakes any more.
+ * Types for the few browser and uPlot APIs that the page uses. TypeScript's DOM library would apply to the
+ * whole project, where stray globals such as `name` or `event` would then no longer be errors.
  */
 
 export interface PageElement {
@@ -44,7 +44,7 @@ export interface PageWindow {
   requestAnimationFrame(callback: () => void): void;
 }
 
-/** Of a canvas. */
+/** The 2D drawing context of a canvas. */
 export interface Pen {
   strokeStyle: string;
   fillStyle: string;
@@ -79,9 +79,9 @@ export interface Box {
 /** An instance of uPlot. */
 export interface Plot {
   readonly ctx: Pen;
-  /** The plotting area, in pixels of the canvas. */
+  /** The plotting area, in canvas pixels. */
   readonly bbox: Box;
-  /** An element as large as the plotting area. */
+  /** An element that covers the plotting area. */
   readonly over: PageElement;
   readonly cursor: { readonly left?: number; readonly top?: number };
   valToPos(value: number, scale: string, isCanvas?: boolean): number;
@@ -89,7 +89,7 @@ export interface Plot {
   destroy(): void;
 }
 
-/** uPlot itself; its options are checked by what is seen. */
+/** The uPlot constructor. Its options are not type-checked. */
 export interface Plotter {
   new (options: object, data: readonly (readonly number[])[], target: PageElement): Plot;
   readonly pxRatio: number;

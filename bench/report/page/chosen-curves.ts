@@ -1,14 +1,14 @@
 /**
- * Which curves of a view are drawn, and how they are named and look: for the page as it is written, and again
- * in the browser when the reader chooses others. Every function is put into the page as source.
+ * Selects, names and styles the curves of a view. Runs when the page is written, and again in the browser
+ * when the reader changes a filter. The source of every function is embedded in the page.
  */
 import type { Curve, Filter } from '../plot.ts';
 import { escapeHtml } from './escape.ts';
 
 /**
- * Those that pass all filters, `chosen` having the indexes of values for each. Few curves have no filters and
- * stay as they are; of many, those that are left share the colours anew, and their names leave out what they
- * have in common.
+ * Returns the curves that pass all filters. `chosen` has the selected value indexes of each filter. Without
+ * filters, the curves are returned unchanged. Otherwise the remaining curves get new colours, and their
+ * names omit the values that they have in common.
  */
 export function chooseCurves(
   curves: readonly Curve[],
@@ -17,7 +17,7 @@ export function chooseCurves(
 ): Curve[] {
   if (filters === undefined) return [...curves];
   const places: string[] = [];
-  // A workload without the knob has -1.
+  // The index is -1 if the curve's workload lacks the knob.
   const passes = (value: number, index: number) => value < 0 || chosen[index].includes(value);
   return curves
     .filter(({ values }) => values?.every(passes) ?? true)
@@ -25,7 +25,7 @@ export function chooseCurves(
       const { values, name } = curve;
       if (values === undefined) return curve;
       const key = values.join();
-      // The second curve of the same knobs is the service time.
+      // A second curve with the same knob values shows the service time.
       const isSecond = places.includes(key);
       if (!isSecond) places.push(key);
       const place = places.indexOf(key);
@@ -45,7 +45,7 @@ export function chooseCurves(
     });
 }
 
-/** Entries of a legend; none for a single curve without a name. */
+/** Returns the entries of a legend. Curves without a name have no entry. */
 export function legendHtml(curves: readonly Curve[]): string {
   return curves
     .filter(({ name }) => name !== '')

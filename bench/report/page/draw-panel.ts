@@ -1,6 +1,7 @@
 /**
- * Draws one panel. uPlot has the axes, the cursor and the zoom; the curves are drawn here, since a curve of
- * rate against latency may turn back, which its series cannot. Every function is put into the page as source.
+ * Draws one panel. uPlot provides the axes, the cursor and zooming. The curves are drawn here, because a
+ * curve of latency against rate can double back, which a uPlot series cannot. The source of every function
+ * is embedded in the page.
  */
 import type { Axis, Curve, CurvePoint, Panel } from '../plot.ts';
 import { extentOf, labelAt, placeOn, ticksAcross, ticksUp } from './axes.ts';
@@ -9,11 +10,11 @@ import type { PageElement, PageWindow, Pen, Plot, Plotter } from './browser.ts';
 declare const window: PageWindow;
 declare const document: { readonly documentElement: PageElement };
 
-/** What the reader has chosen in the legend. */
+/** The reader's selection in the legend and the filters. */
 export interface Choice {
-  /** Names of curves; empty: all. */
+  /** The names of the selected curves. If the set is empty, all curves are shown. */
   readonly shown: Set<string>;
-  /** Of each filter, the indexes of its values. */
+  /** The selected value indexes of each filter. */
   readonly chosen: (readonly number[])[];
   pointed?: string | undefined;
 }
@@ -58,7 +59,7 @@ export function drawPanel(
     ],
     hooks: { draw: [(plot: Plot) => drawCurves(plotter, plot, panel, choice)] },
   };
-  // uPlot needs data for its scales: two corners that are not drawn.
+  // uPlot needs data to set up its scales, so pass two corners that are not drawn.
   const corners = [
     [xMin, xMax],
     [yMin, yMax],
@@ -99,7 +100,7 @@ export function drawCurves(plotter: Plotter, plot: Plot, panel: Panel, choice: C
     if (isFree) taken = left + 130 * unit;
     drawEvent(pen, left, bbox, isFree ? text : '', unit);
   }
-  // Quiet ones first, so that they lie below.
+  // Draw grey curves first, so that coloured curves cover them.
   for (const curve of [...curves].sort((a, b) => Math.min(a.colour, 0) - Math.min(b.colour, 0))) {
     const isBehind = choice.pointed !== undefined && choice.pointed !== curve.name;
     pen.globalAlpha = isBehind ? 0.15 : 1;
@@ -137,7 +138,7 @@ export function drawCurve(
     pen.stroke();
   }
   const dashes = { solid: [], dashed: [7 * unit, 4 * unit], dotted: [1.5 * unit, 3.5 * unit] };
-  // Words have no order: what joins them only shows what belongs together.
+  // Categories have no order, so the line is faint: it only shows which points belong together.
   pen.globalAlpha = alpha * (scale === 'words' ? 0.3 : 1);
   pen.lineWidth = (curve.isGuide ? 1.25 : 2) * unit;
   pen.lineJoin = 'round';
@@ -145,7 +146,7 @@ export function drawCurve(
   pen.beginPath();
   let before: CurvePoint | undefined;
   for (const point of curve.line) {
-    // A step is as high as what ended in it, from the end of the one before.
+    // Each step spans its interval, from the end of the previous interval.
     if (curve.isStepped) pen.lineTo(...at(before?.x ?? 0, point.y));
     pen.lineTo(...at(point.x, point.y));
     before = point;
@@ -161,7 +162,7 @@ export function drawCurve(
   }
 }
 
-/** A line across the plot with its text at the top. */
+/** Draws a vertical line with a label at the top. */
 export function drawEvent(
   pen: Pen,
   x: number,
@@ -182,7 +183,7 @@ export function drawEvent(
   pen.fillText(text, x + (isLeft ? -6 : 6) * unit, top);
 }
 
-/** Beside their points, as far as they do not lie on others. */
+/** Draws each label next to its point, and skips labels that would overlap. */
 export function drawLabels(
   pen: Pen,
   curves: readonly Curve[],

@@ -1,6 +1,8 @@
-/** Text and data that stand in a page and stay what they are. These functions are in the page, too. */
+/**
+ * Escapes text and data for embedding in HTML. The source of these functions is also embedded in the page.
+ */
 
-/** For text and for attributes in quotes. */
+/** Escapes text content and quoted attribute values. */
 export function escapeHtml(text: string): string {
   return text
     .replace(/&/g, '&amp;')
@@ -10,7 +12,7 @@ export function escapeHtml(text: string): string {
     .replace(/'/g, '&#39;');
 }
 
-/** JSON for a script element: nothing in it can end the element or begin a comment. */
+/** Serializes a value for a script element, so that it cannot close the element or open a comment. */
 export function escapeJson(value: unknown): string {
   return JSON.stringify(value).replace(/</g, '\\u003c');
 }

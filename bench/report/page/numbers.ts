@@ -1,9 +1,9 @@
 /**
- * Figures as text, the same in the sentences and in the plots: every function here is also put into the page
- * as source, and so uses nothing but the others.
+ * Formats numbers for both the text and the plots. The source of every function is embedded in the page, so
+ * a function may use only other functions of this folder.
  */
 
-/** Three significant digits; whole numbers below 1000 as they are. */
+/** Rounds to three significant digits. Integers below 1000 are printed unchanged. */
 export function threeDigits(value: number): string {
   if (value === 0) return '0';
   if (Number.isInteger(value) && Math.abs(value) < 1000) return String(value);
@@ -12,7 +12,7 @@ export function threeDigits(value: number): string {
   return rounded.toFixed(Math.min(Math.max(decimals, 0), 6));
 }
 
-/** 1.93 M, 12.5 K, 640. The space does not break. */
+/** Formats a count as 1.93 M, 12.5 K or 640, with a non-breaking space. */
 export function showCount(value: number): string {
   const size = Math.abs(value) * 1.0005;
   if (size >= 1e9) return `${threeDigits(value / 1e9)}\u00a0G`;
@@ -36,7 +36,9 @@ export function showBytes(value: number): string {
   return `${threeDigits(value)}\u00a0B`;
 }
 
-/** `unit` is the end of a figure's name: `us`, `per_s`, `bytes`; anything else is a plain count. */
+/**
+ * `unit` is the suffix of a metric's name, such as `us`, `per_s` or `bytes`. Other units format as a count.
+ */
 export function showValue(value: number, unit: string): string {
   if (!Number.isFinite(value)) return '–';
   const power = ['ns', 'us', 'ms', 's'].indexOf(unit);

@@ -1,4 +1,7 @@
-/** What the page does in the browser. Every function is put into it as source, and `startPage` is called. */
+/**
+ * The browser code of a report. The source of every function is embedded in the page, which calls
+ * `startPage`.
+ */
 import type { Curve, CurvePoint, Figure, Filter, Panel } from '../plot.ts';
 import { placeOn } from './axes.ts';
 import type { PageDocument, PageElement, PageWindow, Plot, Plotter } from './browser.ts';
@@ -8,12 +11,14 @@ import { showValue } from './numbers.ts';
 
 declare const window: PageWindow;
 declare const document: PageDocument;
-/** uPlot's script in a function, so that it can be had for paper, too, which has finer dots than a screen. */
+/**
+ * Loads uPlot for a pixel ratio. Printing reloads it, because paper has a higher resolution than a screen.
+ */
 declare function loadPlotter(devicePixelRatio: number): Plotter;
 
 interface Page {
   readonly figures: readonly Figure[];
-  /** What is drawn now. */
+  /** The plots that are currently drawn, by their container. */
   readonly plots: Map<PageElement, Plot>;
   readonly states: Map<PageElement, ViewState>;
   plotter: Plotter;
@@ -42,7 +47,7 @@ export function startPage(): void {
   };
   window.addEventListener('resize', () => {
     const width = document.documentElement.clientWidth;
-    // A phone's address bar changes the height only.
+    // Ignore changes of the height alone, which a phone's address bar causes.
     if (width === page.width && window.devicePixelRatio === page.plotter.pxRatio) return;
     page.width = width;
     window.requestAnimationFrame(drawAgain);
@@ -50,7 +55,7 @@ export function startPage(): void {
   window.matchMedia('(prefers-color-scheme: dark)').addEventListener('change', drawAgain);
   window.addEventListener('beforeprint', () => {
     document.documentElement.classList.toggle('paper', true);
-    // Dots of paper for each of the page.
+    // Print with three dots per CSS pixel.
     page.plotter = loadPlotter(3);
     drawAll(page);
   });
@@ -65,7 +70,7 @@ export function drawAll(page: Page): void {
   for (const view of document.querySelectorAll('.view:not([hidden])')) drawView(page, view);
 }
 
-/** Draws a view anew, in the colours and the size of the moment. */
+/** Redraws a view with the current colours and size. */
 export function drawView(page: Page, view: PageElement): void {
   const { choice, filters } = stateOf(page, view);
   for (const target of view.querySelectorAll('.plot')) {
@@ -92,7 +97,7 @@ export function stateOf(page: Page, view: PageElement): ViewState {
   return state;
 }
 
-/** The choice of a view, its filters, and the legends. */
+/** Attaches the event handlers of a figure's view selector, filters and legends. */
 export function connectFigure(page: Page, figure: PageElement): void {
   const views = [...figure.querySelectorAll('.view')];
   figure.querySelector('.choice')?.addEventListener('change', ({ target }) => {
@@ -108,7 +113,7 @@ export function connectFigure(page: Page, figure: PageElement): void {
       group.addEventListener('change', ({ target }) => {
         const boxes = [...group.querySelectorAll('input')];
         const places = boxes.flatMap((box, place) => (box.checked ? [place] : []));
-        // Nothing chosen would be an empty plot.
+        // At least one value must stay selected, or the plot would be empty.
         if (places.length === 0) target.checked = true;
         else choice.chosen[index] = places;
         choice.shown.clear();
@@ -119,7 +124,7 @@ export function connectFigure(page: Page, figure: PageElement): void {
   }
 }
 
-/** Pointing at a curve shows it, pressing keeps it. */
+/** Hovering over a legend entry highlights its curve, and clicking the entry toggles its selection. */
 export function connectLegend(page: Page, view: PageElement, legend: PageElement): void {
   const { choice } = stateOf(page, view);
   const redraw = () => {
@@ -146,7 +151,7 @@ export function connectLegend(page: Page, view: PageElement, legend: PageElement
   });
 }
 
-/** Tells the values of the point next to the pointer. */
+/** Shows a tooltip with the values of the point nearest to the pointer. */
 export function connectHint(plot: Plot, panel: Panel, choice: Choice): void {
   const hint = document.createElement('div');
   hint.classList.toggle('hint', true);
@@ -207,7 +212,7 @@ export function describePoint(panel: Panel, curve: Curve, point: CurvePoint): st
   ].join('\n');
 }
 
-/** Sorts by the column whose head is pressed, and makes the link to the table as CSV. */
+/** Makes the table sortable by column, and creates the link that downloads it as CSV. */
 export function connectTable(): void {
   const body = document.querySelector('#points tbody');
   const heads = [...document.querySelectorAll('#points th[data-column]')];
@@ -232,7 +237,7 @@ export function connectTable(): void {
   link.hidden = false;
 }
 
-/** Numbers by value, words by letter; what is missing comes last. */
+/** Compares numbers by value and words alphabetically. Empty cells sort last. */
 export function compareCells(a: string, b: string): number {
   if (a === '' || b === '') return a === b ? 0 : a === '' ? 1 : -1;
   const difference = Number(a) - Number(b);

@@ -1,4 +1,4 @@
-/** Appends for ever, to a log that is trimmed behind. */
+/** A client that appends continuously and trims the log as it goes. */
 import { setImmediate } from 'node:timers/promises';
 import { attach, type SharedLog, type TangoError, type TangoHandle } from '../../../index.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
@@ -13,18 +13,18 @@ export interface AppendTask {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly entryBytes: number;
-  /** That each entry belongs to. */
+  /** The number of streams that each entry belongs to. */
   readonly streams: number;
-  /** `callback`: `window` of them are under way, and each calls back when it has ended. */
+  /** With `callback`, `window` appends are in flight, and each reports its completion through a callback. */
   readonly call: Call | 'callback';
   readonly window: number;
-  /** Entries that the log keeps behind the last one; default 0. */
+  /** The number of most recent entries that trimming retains. Defaults to 0. */
   readonly kept?: number;
 }
 
-/** Appends between two looks at how much there is to trim. */
+/** The number of appends between two checks for entries to trim. */
 const LOOK_EVERY = 64;
-/** Appends with callbacks between two looks at the clock: it is the next one that matters, not the last. */
+/** Callback appends are timed in batches of this size, because only their throughput matters. */
 export const CALLED_BACK_AT_ONCE = 4096;
 
 export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
@@ -75,7 +75,9 @@ export async function openAppendClient(task: AppendTask): Promise<LoadClient> {
   };
 }
 
-/** The first client to find a trim due makes it for all of them, as part of one of its appends. */
+/**
+ * Trims the log. The first client that finds a trim due performs it, within the time of one of its appends.
+ */
 class Trimmer {
   readonly #log: SharedLog;
   readonly #bench: AttachedLink;
@@ -93,7 +95,7 @@ class Trimmer {
     this.#trimEvery = kept + entriesPerTrim(bench.client, entryBytes, streams);
   }
 
-  /** Whether the log was not full. */
+  /** Runs `append`, and returns false if it failed because the log was full. */
   hadRoomFor(append: () => unknown): boolean {
     try {
       append();
@@ -104,7 +106,7 @@ class Trimmer {
     }
   }
 
-  /** Throws every other error again. */
+  /** Counts an ERR_LOG_FULL, and rethrows any other error. */
   checkFull(error: unknown): void {
     if ((error as TangoError).code !== 'ERR_LOG_FULL') throw error;
     this.#full++;

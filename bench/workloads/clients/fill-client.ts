@@ -1,4 +1,4 @@
-/** Fills holes: positions whose writer has taken the token, and then written nothing. */
+/** A client that fills holes: positions whose token was granted but that were never written. */
 
 import { MessageType } from '../../../actors/message.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
@@ -20,11 +20,11 @@ export interface FillTask {
   readonly link: LinkKind;
 }
 
-/** So many that the load is seldom interrupted for them. */
+/** Holes are created in large batches, so that the load is rarely interrupted. */
 export const HOLES_AT_ONCE = 4096;
 const BUSY_MS = 0.05;
 
-/** The time that it takes to make the holes is left out. */
+/** The time spent creating holes is excluded from the measurement. */
 export async function openFillClient(
   { handle, link }: FillTask,
   time: Pick<ThreadTime, 'leaveOut'>,
@@ -42,9 +42,9 @@ export async function openFillClient(
       }
       const position = holes[next++];
       const { kind } = log.fillSync(position);
-      // Trimmed: another client has done that since it was filled.
+      // The result may also be `trimmed`, if another client trimmed the position after it was filled.
       if (kind !== 'data') return;
-      throw new Error(`a hole was expected: position=${position}, kind=${kind}`);
+      throw new Error(`the position is not a hole: position=${position}, kind=${kind}`);
     },
     async [Symbol.asyncDispose]() {
       await bench[Symbol.asyncDispose]();
@@ -53,7 +53,7 @@ export async function openFillClient(
   };
 }
 
-/** Trims those that are filled, and takes new tokens. */
+/** Trims the filled holes, and creates new holes by acquiring tokens. */
 function* makeHoles(client: LogClient): Procedure<Position[]> {
   const holes: Position[] = [];
   yield* trimPrefix(client, decidedEnd(client));
@@ -61,10 +61,10 @@ function* makeHoles(client: LogClient): Procedure<Position[]> {
     const { sequencer: to, epoch } = client.map;
     const token = yield* call({ to, type: MessageType.SEQUENCER_NEXT, epoch });
     if (token.outcome === SlotOutcome.OK) holes.push(token.position);
-    // Another client is behind with its own.
+    // The log is full because another client has not filled its holes yet.
     else if (token.outcome === SlotOutcome.FULL) yield* trimPrefix(client, decidedEnd(client));
     else if (token.outcome === SEQUENCER_BUSY) yield* pause(BUSY_MS);
-    else throw new Error(`every token is granted: outcome=${token.outcome}`);
+    else throw new Error(`the sequencer rejected a token request: outcome=${token.outcome}`);
   }
   return holes;
 }

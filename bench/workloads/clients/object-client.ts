@@ -1,4 +1,4 @@
-/** Reads and writes one object that all clients share, in any of the stores. */
+/** A client that reads and writes one shared object, in any of the stores. */
 
 import type { Distribution } from '../../harness/random.ts';
 import { keysOf, randomOf } from '../../harness/random.ts';
@@ -12,7 +12,7 @@ import { openZooKeeperAccess, type ZooKeeperPlace } from '../../stores/zookeeper
 import type { Call } from '../knobs.ts';
 import type { LoadClient } from '../load.ts';
 
-/** Structured-cloneable, with the port transferred. */
+/** How a client reaches its store. It is structured-cloneable, except that a port must be transferred. */
 export type ObjectPlace =
   | TangoPlace
   | FilePlace
@@ -28,15 +28,15 @@ export type ObjectTask = ObjectPlace & {
   readonly keys: number;
   readonly distribution: Distribution;
   readonly call: Call;
-  /** Operations made in one go: 1, or their writes first and then their reads. */
+  /** The number of operations per call. In a burst of several, the writes come before the reads. */
   readonly burst: number;
-  /** From 0. The first one fills the object. */
+  /** The index of the client. Client 0 populates the object. */
   readonly client: number;
 };
 
 const FILLED_AT_ONCE = 256;
 const SEEDS_PER_CLIENT = 2;
-/** Of which a client finds those that are there. */
+/** The object kinds that are populated with all keys, so that reads find them. */
 const FILLED: ReadonlySet<ObjectKind> = new Set(['map', 'set', 'list', 'sorted-map']);
 
 export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
@@ -47,7 +47,7 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   const operations = new Operations(task);
   const block = blocking && operations.blocking(blocking);
   const wantsPromise = call === 'promise';
-  // A store that only blocks makes one transaction of a burst that is to be awaited.
+  // If promises are requested from a store that only blocks, it runs the burst as one transaction.
   const isGroup = wantsPromise && burst > 1 && block !== undefined && transact !== undefined;
   return {
     operationsPerCall: burst,
@@ -58,7 +58,7 @@ export async function openObjectClient(task: ObjectTask): Promise<LoadClient> {
   };
 }
 
-/** What a client calls, and how many of its reads found something. */
+/** Builds the calls of a client, and counts the reads that found a value. */
 class Operations {
   readonly #task: ObjectTask;
   readonly #key: () => number;
@@ -79,7 +79,7 @@ class Operations {
     const writes = Math.round(burst * writeRatio);
     const key = this.#key;
     const { read, write } = calls;
-    // Nothing but the calls themselves: a read may take as little as 30 ns.
+    // This loop must contain nothing but the calls, because a read can take as little as 30 ns.
     return () => {
       for (let i = 0; i < writes; i++) write(key(), this.#number++);
       let found = 0;
@@ -100,7 +100,7 @@ class Operations {
       const promises: Promise<unknown>[] = [];
       for (let i = writes; i < burst; i++) {
         const read = calls.read(key());
-        // Most stores read without one, and a promise costs more than such a read.
+        // Most stores read synchronously, and awaiting such a read would cost more than the read.
         if (read instanceof Promise) promises.push(read);
         else this.#count(read);
       }
@@ -143,7 +143,7 @@ export async function openAccess(place: ObjectPlace, kind: ObjectKind): Promise<
   }
 }
 
-/** Write number 0 sets a value, and adds to a set. */
+/** Populates the object. Write number 0 sets a value or, for a set, adds the key. */
 async function fill(access: ObjectAccess, { object, keys }: ObjectTask): Promise<void> {
   const { awaited, blocking, transact } = access;
   const count = FILLED.has(object) ? keys : 1;

@@ -1,4 +1,4 @@
-/** Plays a stream again and again, each time from its beginning. */
+/** A client that repeatedly plays a stream from its start. */
 import { attach, type SharedLog, type StreamCursor, type TangoHandle } from '../../../index.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LoadClient } from '../load.ts';
@@ -8,7 +8,7 @@ export interface PlaybackTask {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly stream: number;
-  /** Of the stream. Each payload begins with a 1. */
+  /** The number of entries in the stream. The first byte of each payload is 1. */
   readonly entries: number;
   readonly by: PlayedBy;
 }
@@ -22,7 +22,7 @@ export async function openPlaybackClient(task: PlaybackTask): Promise<LoadClient
   const { log } = tango;
   const check = (played: number): void => {
     if (played === entries) return;
-    throw new Error(`all of the stream is played: entries=${entries}, played=${played}`);
+    throw new Error(`the stream was not played completely: entries=${entries}, played=${played}`);
   };
   const calls = {
     playSync: { callSync: () => check(playAll(log.stream(stream))) },

@@ -1,4 +1,4 @@
-/** Reads entries at random positions. */
+/** A client that reads entries at random positions. */
 import { attach, type TangoHandle } from '../../../index.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { randomOf } from '../../harness/random.ts';
@@ -9,7 +9,7 @@ export interface ReadTask {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly entryBytes: number;
-  /** Entries are at all positions below, but for a few of the log's own. */
+  /** Every position below the tail holds an entry. A few of them are the log's own entries. */
   readonly tail: number;
   readonly seed: number;
 }
@@ -23,11 +23,11 @@ export async function openReadClient(task: ReadTask): Promise<LoadClient> {
     callSync: () => {
       const position = Math.floor(random() * tail);
       const entry = log.readSync(position);
-      // The log's own entries show as junk.
+      // The log's own entries read as junk.
       if (entry.kind === 'junk' || (entry.kind === 'data' && entry.payload.length === entryBytes)) {
         return;
       }
-      throw new Error(`an entry was expected: position=${position}, kind=${entry.kind}`);
+      throw new Error(`the position lacks its entry: position=${position}, kind=${entry.kind}`);
     },
     [Symbol.asyncDispose]: () => tango.close(),
   };

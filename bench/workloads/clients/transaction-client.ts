@@ -1,4 +1,4 @@
-/** Transactions that read some keys of a map and write others (Tango, SOSP 2013, section 6.2). */
+/** A client whose transactions read some keys of a map and write others (Tango, SOSP 2013, section 6.2). */
 import { attach, type TangoMap } from '../../../index.ts';
 import type { Distribution } from '../../harness/random.ts';
 import { keysOf, randomOf } from '../../harness/random.ts';
@@ -7,24 +7,24 @@ import { openPairs } from '../../stores/pairs.ts';
 import type { TangoPlace } from '../../stores/tango-access.ts';
 import type { LoadClient } from '../load.ts';
 
-/** A transaction that gives up would be cheap. */
+/** Retry almost without limit, because abandoned transactions would inflate the rate. */
 const TRY_ON = { retries: 1_000_000 };
 
 export type TransactionPlace = TangoPlace | FilePlace;
 
 export type TransactionTask = TransactionPlace & {
   readonly kind: 'transaction';
-  /** From 0. The first one fills what all of them share. */
+  /** The index of the client. Client 0 populates the shared maps. */
   readonly client: number;
   readonly reads: number;
   readonly writes: number;
-  /** Further keys, which are read and set to one more. */
+  /** The number of additional keys that a transaction reads and increments. */
   readonly updates: number;
   readonly keys: number;
   readonly distribution: Distribution;
-  /** What each client has for itself. */
+  /** What each client has to itself: nothing, a map, or a range of keys in the shared map. */
   readonly own: 'nothing' | 'map' | 'keys';
-  /** Of the transactions, that read and write one of their keys in a map that all clients share. */
+  /** The percentage of transactions that read and write one of their keys in the common map. */
   readonly sharePercent: number;
 };
 
@@ -33,21 +33,21 @@ interface Numbers {
   set(key: number, value: number): void;
 }
 
-/** What the transactions of one client are made in. */
+/** The store in which one client runs its transactions. */
 interface Store extends AsyncDisposable {
   readonly map: Numbers;
-  /** That all clients share. */
+  /** The map that all clients share. */
   readonly common: Numbers;
   transactSync(body: () => void): void;
-  /** Absent: the store only blocks. */
+  /** Absent if the store has only blocking calls. */
   readonly transact?: (body: () => void) => Promise<void>;
 }
 
 const SET_AT_ONCE = 1000;
-/** Sums stay numbers of 31 bits, whatever is added. */
+/** Values are reduced modulo this limit, so that sums remain 31-bit integers. */
 const VALUE_LIMIT = 1_000_000;
 const COMMON = 'common';
-/** Two clients choose different keys, and one client chooses keys and shares independently. */
+/** Each client uses one seed for its keys and another for choosing the common map. */
 const SEEDS_PER_CLIENT = 2;
 
 export async function openTransactionClient(task: TransactionTask): Promise<LoadClient> {
@@ -150,12 +150,12 @@ class TransactionMaker {
     this.#random = randomOf(seed + 1);
   }
 
-  /** The keys stay the same when the body runs again. */
+  /** Returns the next transaction function. It uses the same keys when it is retried. */
   next(): () => void {
     const { reads, writes, updates, sharePercent } = this.#task;
     const chosen = this.#choose(reads + writes + updates);
     const { map, common } = this.#store;
-    // The last key that is read, and the last one that is written.
+    // The map that holds the last key read and the last key written.
     const last = this.#random() * 100 < sharePercent ? common : map;
     const end = reads + writes;
     return () => {
@@ -167,7 +167,7 @@ class TransactionMaker {
     };
   }
 
-  /** Different ones. */
+  /** Chooses `count` distinct keys. */
   #choose(count: number): readonly number[] {
     const chosen: number[] = [];
     while (chosen.length < count) {

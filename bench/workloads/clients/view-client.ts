@@ -1,10 +1,10 @@
-/** Plays what has changed in a map: in a view that was up to date before, or in a new one. */
+/** A client that plays the changes of a map, in an existing view or in a new view. */
 import { attach, type Tango, type TangoHandle, type TangoMap } from '../../../index.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LoadClient } from '../load.ts';
 import type { ThreadTime } from '../thread-time.ts';
 
-/** What an entry of the log has. */
+/** The possible contents of a log entry. */
 export const ENTRIES = ['change', 'hundred-changes', 'transaction'] as const;
 
 export interface ViewTask {
@@ -13,16 +13,16 @@ export interface ViewTask {
   readonly link: LinkKind;
   readonly client: number;
   readonly keys: number;
-  /** That one call plays. */
+  /** The number of changes that one call plays. */
   readonly changes: number;
   readonly entry: (typeof ENTRIES)[number];
-  /** Each time a new view, which plays the log from its beginning. */
+  /** If true, each call opens a new view, which plays the log from its start. */
   readonly opens: boolean;
 }
 
 const CHANGES_AT_ONCE = 100;
 
-/** The time that it takes to make the changes is left out. */
+/** The time spent making the changes is excluded from the measurement. */
 export async function openViewClient(
   task: ViewTask,
   time: Pick<ThreadTime, 'leaveOut'>,

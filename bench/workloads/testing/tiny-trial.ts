@@ -1,4 +1,4 @@
-/** Trials that are over at once: they show that a workload works, and their figures mean nothing. */
+/** Very short trials that check that a workload works. Their metrics are not meaningful. */
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../../cli/text/option-values.ts';
 import { forLongEnough, within } from '../../../shared-memory/testing/within.ts';
@@ -9,14 +9,14 @@ const WARM_UP_MS = 5;
 const TRIAL_MS_MAX = 90_000;
 
 interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>> {
-  /** Figures that have to be above zero, beside count and rate. */
+  /** Metrics that must be positive, in addition to the count and the rate. */
   readonly needs?: readonly string[];
 }
 
-/** With the time that the trial was given in the end. */
+/** A trial's result, with the duration that was finally used. */
 export type TinyResult = TrialResult & Pick<Trial, 'seconds'>;
 
-/** Runs one, for longer if a busy machine gets nothing done, and checks what holds for all of them. */
+/** Runs a trial and checks the invariants of all workloads. Retries with longer trials on a busy machine. */
 export function runTiny(
   workload: Workload,
   given: Knobs = {},
@@ -44,12 +44,12 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   return { ...result, seconds: trial.seconds };
 }
 
-/** The sentence with which a point is refused. */
+/** Returns the message with which the workload rejects a point. */
 export function refusalOf(workload: Workload, given: Knobs): string {
   return whyRefused(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
 }
 
-/** Undefined if it is not. */
+/** Returns the message with which the workload rejects a point, or undefined if it accepts the point. */
 export function whyRefused(workload: Workload, given: Knobs): string | undefined {
   try {
     workload.check(pointOf(workload, given));
