@@ -40,22 +40,3 @@ export function callForSync(
   }
   return calls;
 }
-
-/**
- * Repeats `pass` for `ms` as a warm-up and then for another `ms`, and resolves to the calls per second of the
- * second period. `pass` makes `callsPerPass` calls; the clock is read only between passes.
- */
-export async function warmLoopRate(
-  ms: number,
-  callsPerPass: number,
-  pass: () => unknown,
-): Promise<number> {
-  const rate = async (): Promise<number> => {
-    const startMs = performance.now();
-    let calls = 0;
-    for (; calls === 0 || performance.now() - startMs < ms; calls += callsPerPass) await pass();
-    return (1000 * calls) / (performance.now() - startMs);
-  };
-  await rate();
-  return await rate();
-}

@@ -174,7 +174,7 @@ export const common: Model = {
 export const namespaces: Model = {
   parameters: TANGO,
   load:
-    `${ENDED} Within a namespace, the load is that of T6. A move reads and deletes a node and creates it in ` +
+    `${ENDED} Within a namespace, the load is as in T6. A move reads and deletes a node and creates it in ` +
     "another client's namespace.",
   series: [
     { series: 'namespaces by themselves', at: (clients) => ended(ownMaps(clients, SERVERS)) },
@@ -235,7 +235,7 @@ const fromCheckpoint = (keys: number): number =>
 
 export const history: Model = {
   parameters: TANGO,
-  load: `A new client plays 4 changes per entry, or reads a checkpoint with ${KEYS_PER_ENTRY} keys per entry.`,
+  load: `A new client plays 4 changes per entry, or reads ${KEYS_PER_ENTRY} checkpointed keys per entry.`,
   series: [
     {
       series: 'a new client has played the log',

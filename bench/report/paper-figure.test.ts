@@ -41,7 +41,7 @@ paper('plots the values of a paper next to the results of the run', () => {
     ['36 machines', 'Made-up CPU @ 2.00GHz, 2 cores, one process'],
   );
   assert.equal(panels[0].x, panels[1].x);
-  assert.match(key, /read off a plot/);
+  assert.match(key, /read from a plot/);
   assert.is(paperFigure(measured(), [{ ...PAPER, experiment: 'T9' }]), undefined);
 });
 

@@ -113,7 +113,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
 
 /** Texts and results with names that are released. */
 const MAY_BE_VAGUE =
-  /^tools\/released\/|^bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\./;
+  /^tools\/released\/|^bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\.|\/figures\.md$/;
 
 const root = findRoot(dirname(fileURLToPath(import.meta.url)));
 const tree = readSourceTree(root);

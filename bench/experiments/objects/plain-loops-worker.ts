@@ -1,6 +1,5 @@
 /** Repeats one loop over a thousand keys, and posts its calls per second. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { openPairs } from '../../stores/pairs.ts';
 
 export interface LoopTask {
@@ -33,8 +32,16 @@ async function measure({ place, loop, ms }: LoopTask): Promise<number> {
       return last;
     },
   };
+  const rate = async (): Promise<number> => {
+    const startMs = performance.now();
+    let calls = 0;
+    for (; performance.now() - startMs < ms || calls === 0; calls += keys.length)
+      await loops[loop]();
+    return (1000 * calls) / (performance.now() - startMs);
+  };
   loops.setSync();
-  return await warmLoopRate(ms, keys.length, loops[loop]);
+  await rate();
+  return await rate();
 }
 
 void measure(workerData).then((rate) => parentPort!.postMessage(rate));

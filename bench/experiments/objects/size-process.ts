@@ -1,5 +1,4 @@
 /** A process that makes one measurement for the `size` experiment. Its argument and its output are JSON. */
-import { warmLoopRate } from '../../harness/timed-calls.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 
 export interface SizeStore {
@@ -144,11 +143,18 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
       store.transact(() => void store.setSync(key, (store.get(key) as number) + 1)),
   };
   const call = calls[task.loop];
-  for (const key of keys) calls.setSync(key);
-  const pass = (): void => {
-    for (const key of keys) call(key);
+  const rate = async (): Promise<number> => {
+    const startMs = performance.now();
+    let count = 0;
+    for (; count === 0 || performance.now() - startMs < task.ms; count += keys.length) {
+      for (const key of keys) call(key);
+      await undefined;
+    }
+    return (1000 * count) / (performance.now() - startMs);
   };
-  return { rate: await warmLoopRate(task.ms, keys.length, pass) };
+  for (const key of keys) calls.setSync(key);
+  await rate();
+  return { rate: await rate() };
 }
 
 async function measure(place: SizeStore, task: SizeTask): Promise<SizeFigures> {

@@ -102,8 +102,8 @@ export const ORIGINS: ReadonlyMap<ModelParameters, Origins> = new Map([
     TANGO,
     {
       ...OF_BOTH,
-      delayUs: 'T2, reads with 8 under way',
-      operationUs: 'T2, reads with 256 under way: 167K/s',
+      delayUs: 'T2, reads with 8 in flight',
+      operationUs: 'T2, reads with 256 in flight: 167K/s',
       sequencerUs: 'T1: 570K tokens/s',
       unitUs: 'T10, text: 200K entries/s on nine pairs of servers',
     },
