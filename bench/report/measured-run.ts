@@ -1,18 +1,17 @@
-/** A run with the repeats of each point together, and what can be said of their spread. */
-import { REPEATS_MIN, ratioOf } from '../compare/ratio.ts';
+/** A run with its trials grouped by point, and the spread of each metric over the repeats. */
 import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 
 export interface Points {
   readonly points: readonly MeasuredPoint[];
-  /** The knobs of which there is more than one value, in their order. */
+  /** The knobs that have more than one value, in the workload's order. */
   readonly varying: readonly Knob[];
 }
 
-/** With those points that have at least one trial with figures. */
+/** Contains only the points that have at least one successful trial. */
 export interface MeasuredRun extends Points {
-  /** Where its histograms are. */
+  /** The folder that contains the run's histograms. */
   readonly folder: string;
   readonly file: RunFile;
 }
@@ -23,18 +22,16 @@ export interface MeasuredPoint {
   readonly figures: Readonly<Record<string, Spread>>;
 }
 
-/** Of the repeats of a point. */
+/** The spread of a metric over the repeats of a point. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
   readonly max: number;
-  /** All of them. */
-  readonly values: readonly number[];
 }
 
 export interface Knob {
   readonly name: string;
-  /** Numbers in order, words as they were given. */
+  /** Numbers are sorted. Words are in the order in which they were given. */
   readonly values: readonly KnobValue[];
   readonly isNumeric: boolean;
 }
@@ -46,10 +43,10 @@ export function measureRun(folder: string, file: RunFile): MeasuredRun {
   return { folder, file, points, varying: varyingKnobs(file.points) };
 }
 
-/** From this share of a given rate on, it counts as reached. */
+/** A target rate counts as reached from this fraction on. */
 const REACHED = 0.99;
 
-/** True without a rate, too. */
+/** Returns true if the point reached the run's target rate, or if the run has none. */
 export function reachesRate({ file }: MeasuredRun, { figures }: MeasuredPoint): boolean {
   return (figures.rate_per_s?.median ?? 0) >= (file.rate ?? 0) * REACHED;
 }
@@ -69,12 +66,12 @@ function measuredPoint(point: Point, trials: readonly RunTrial[]): MeasuredPoint
   const figures: Record<string, Spread> = {};
   for (const name of names) {
     const values = trials.map((trial) => trial.figures[name]).filter(Number.isFinite);
-    if (values.length > 0) figures[name] = { ...spreadOf(values), values };
+    if (values.length > 0) figures[name] = spreadOf(values);
   }
   return { point, trials, figures };
 }
 
-/** A knob by the name, `workload` among them: an experiment of a paper may have several. */
+/** Returns a knob's value. `workload` counts as a knob, because a paper's experiment may mix workloads. */
 export function knobValue({ workload, knobs }: Point, name: string): KnobValue | undefined {
   return name === 'workload' ? workload : knobs[name];
 }
@@ -91,20 +88,15 @@ export function varyingKnobs(points: readonly Point[]): Knob[] {
   return knobs.filter(({ values }) => values.length > 1);
 }
 
-/** Of nothing there is no logarithm. */
-const LEAST = 1e-9;
-
-/** Whether there are enough to tell a difference from chance. */
-export function areEnough(...spreads: readonly Spread[]): boolean {
-  return spreads.every(({ values }) => values.length >= REPEATS_MIN);
-}
-
-/**
- * 1 if `a` is more than `b`, -1 if it is less, with 95 % confidence, as `tangolog compare` has it; 0 if no
- * difference is seen, or there are too few repeats.
- */
-export function compareSpreads(a: Spread, b: Spread): -1 | 0 | 1 {
-  const [ofA, ofB] = [a, b].map(({ values }) => values.map((value) => Math.max(value, LEAST)));
-  const { low, high } = (areEnough(a, b) && ratioOf(ofB, ofA).interval) || { low: 1, high: 1 };
-  return low > 1 ? 1 : high < 1 ? -1 : 0;
+/** Returns the point with the highest median of a metric, or undefined if no point has that metric. */
+export function highest(
+  points: readonly MeasuredPoint[],
+  figure: string,
+): MeasuredPoint | undefined {
+  let best: MeasuredPoint | undefined;
+  for (const point of points) {
+    const median = point.figures[figure]?.median ?? Number.NEGATIVE_INFINITY;
+    if (median > (best?.figures[figure].median ?? Number.NEGATIVE_INFINITY)) best = point;
+  }
+  return best;
 }

@@ -1,11 +1,13 @@
-/** Namespaces of tangolog, on the direct link: one for each thread, and two between which nodes are moved. */
+/**
+ * The tangolog client, on the direct link. Each thread has its own namespace, and two more are used for
+ * moves.
+ */
 import { attach, type Tango, type TangoHandle, type TangoNamespace } from '../../../index.ts';
 import { callFor } from '../../harness/timed-calls.ts';
 import {
-  CHILDREN,
   childOf,
   DATA_BYTES,
-  NODES,
+  initialPaths,
   type NodeCalls,
   type NodeClient,
   nodeOf,
@@ -66,11 +68,7 @@ export class TangoNodes implements NodeClient {
   }
 
   async prepare(): Promise<void> {
-    const namespace = this.#namespace;
-    const paths = ['/created', '/parent', WATCHED];
-    for (let number = 0; number < NODES; number++) paths.push(nodeOf(number));
-    for (let number = 0; number < CHILDREN; number++) paths.push(childOf('/parent', number));
-    for (const path of paths) await namespace.create(path, DATA);
+    for (const path of initialPaths()) await this.#namespace.create(path, DATA);
     await this.#sides[this.#side].create(this.#moved, DATA);
   }
 
@@ -97,7 +95,7 @@ export class TangoNodes implements NodeClient {
     return this.#sides[this.#side];
   }
 
-  /** To and fro. */
+  /** Returns the target of a move, which becomes the source of the next move. */
   #to(): Namespace {
     this.#side = 1 - this.#side;
     return this.#sides[this.#side];
