@@ -149,6 +149,10 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   /** Stops all threads: asks first, terminates what does not answer in time. */
   async close(): Promise<void> {
     await this.#endStarts();
+    // The journal FIRST: the monitor seals the log when a thread exits, and then no hole can be filled.
+    const journal = this.#threads[journalThread(this.#options.memory.sizes)];
+    journal?.worker.ref();
+    await journal?.control.stop().catch(() => {});
     await Promise.all(this.#threads.map((one) => this.#stop(one)));
   }
 

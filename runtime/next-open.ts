@@ -1,6 +1,8 @@
-/** What the owner appends when it closes a store, so that the next open has little to read. */
+/** What the owner does when it closes a store, so that the next open finds everything and reads little. */
+import type { MailboxLink } from './log/mailbox-link.ts';
 import type { Procedure } from './log/procedure.ts';
 import type { Views } from './objects/views.ts';
+import { repair } from './recovery/repair.ts';
 import { checkpointStreams } from './recovery/stream-checkpointer.ts';
 
 /**
@@ -22,4 +24,15 @@ export function prepareNextOpen({ client, compaction, hosted, link }: Views): vo
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);
   }
   link.run(prepare()).catch(() => {});
+}
+
+/**
+ * Completes any reconfiguration that is due or under way. The journal has to fill the holes below the tail
+ * when it stops, and cannot do that in a sealed log. If the repair fails, checkDurableEnd() reports the loss.
+ */
+export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
+  const { client } = link;
+  const { sequencer } = client.memory;
+  if (!sequencer.isKept || sequencer.durableMark() >= client.tail()) return;
+  await link.run(repair(client)).catch(() => {});
 }

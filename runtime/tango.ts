@@ -15,7 +15,7 @@ import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { takeTurns } from './log/turns.ts';
-import { prepareNextOpen } from './next-open.ts';
+import { prepareNextOpen, repairBeforeClosing } from './next-open.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,
@@ -431,6 +431,7 @@ export class Tango implements AsyncDisposable {
     const hasJournal = () => system === undefined || !isJournalMissing(memory);
     const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && hasJournal();
     if (!this.#hasEnded) await link.drained(DRAIN_MS_MAX, isDone);
+    if (system !== undefined && !this.#hasEnded) await repairBeforeClosing(link);
     const lost = system === undefined ? await flushBeforeLeaving(link) : undefined;
     this.#leave();
     await closeShared();

@@ -13,10 +13,10 @@ export function journalAwayError(state: string): TangoError {
   return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}`);
 }
 
-/** The error of close(). `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED; 0 if the journal has died. */
+/** The error of close(). `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED; 0 if a thread has died. */
 export function endLostError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
-  const why = reason === 0 ? ': the journal thread has exited' : '';
+  const why = reason === 0 ? ': a thread of the log has exited during close()' : '';
   const text = `the log is closed, and its last changes could not be flushed${why}`;
   return new TangoError(code, text);
 }

@@ -22,6 +22,8 @@ export function* restore(client: LogAccess): Procedure<void> {
 }
 
 function canRefill(client: LogAccess): boolean {
+  // A refill seals the log, which would keep the journal from writing its end.
+  if (client.memory.threads.closed()) return false;
   const { replicas } = client.memory.sizes;
   const isShort = client.map.active.extents.some(({ chain }) => chain.length < replicas);
   return isShort && hasSpare(client);

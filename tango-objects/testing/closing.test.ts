@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
+import { journalThread } from '../../actors/placement.ts';
+import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { Pen } from '../../shared-memory/journal-pen.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { rest, until } from '../../shared-memory/testing/within.ts';
+import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../tango.ts';
 import { chosen } from './chosen-cases.ts';
 import { codeOf, viewsOf } from './opened-logs.ts';
@@ -99,8 +102,8 @@ closing('does not succeed with less if the journal dies meanwhile', async () => 
   else assert.is(code, 'ERR_DISK_FAILED');
 });
 
-closing('decides an unfinished append, so that its writer cannot succeed afterwards', async () => {
-  const tango = await openLater();
+/** Leaves a hole below an acknowledged entry. Call assertFilled() after close(). */
+async function leaveHole(tango: Tango) {
   await write(tango);
   const memory = new LogMemory(tango.handle.buffers);
   const { sequencer } = memory;
@@ -109,11 +112,47 @@ closing('decides an unfinished append, so that its writer cannot succeed afterwa
   const hole = sequencer.grantNext([], 0, new Int32Array(0), 0);
   sequencer.unlock();
   tango.log.appendSync(new Uint8Array(1));
+  const { slots } = memory.unit(map.chainOf(hole)[0]);
+  const assertFilled = (): void => {
+    assert.is(slots.look(map.addressOf(hole)), SlotOutcome.JUNK, 'the hole is filled');
+    assert.is(sequencer.durableMark(), sequencer.tail());
+  };
+  return { sealHead: () => slots.seal(map.epoch), assertFilled };
+}
+
+closing('decides an unfinished append, so that its writer cannot succeed afterwards', async () => {
+  const tango = await openLater();
+  const { assertFilled } = await leaveHole(tango);
   await tango.close();
-  const head = memory.unit(map.chainOf(hole)[0]);
-  assert.is(head.slots.look(map.addressOf(hole)), SlotOutcome.JUNK, 'the hole is filled');
-  assert.is(sequencer.durableMark(), sequencer.tail());
+  assertFilled();
 });
+
+closing('decides an unfinished append during a reconfiguration, too', async () => {
+  const tango = await openLater();
+  const { sealHead, assertFilled } = await leaveHole(tango);
+  sealHead();
+  await tango.close();
+  assertFilled();
+});
+
+closing(
+  'stops no other thread before the journal: an exit makes the monitor seal the log',
+  async () => {
+    const tango = await openLater();
+    const { threads, sizes, sequencer } = new LogMemory(tango.handle.buffers);
+    const others = [...Array(sizes.actorThreads).keys()].filter(
+      (one) => one !== journalThread(sizes),
+    );
+    void tango.stall('journal', 500);
+    const closed = tango.close();
+    await until('a thread has exited', () =>
+      others.some((thread) => threads.state(thread) !== ThreadState.ALIVE),
+    );
+    const refused = sequencer.refused();
+    await closed;
+    assert.is(refused, JOURNAL_ENDED);
+  },
+);
 
 closing('of an attached thread waits for its changes', async () => {
   await using tango = await openLater();
