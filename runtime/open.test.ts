@@ -224,6 +224,14 @@ opening('refuses options that do not go together', async () => {
   }
 });
 
+opening('names a logBytes that is enough for the largest entries', async () => {
+  const { message } = await failed(open({ logBytes: 128 * KIB }));
+  const enough = Number(/need (\d+) bytes/.exec(message)?.[1]);
+  assert.ok(enough > 128 * KIB, message);
+  await openLog({ logBytes: enough });
+  assert.match((await failed(open({ logBytes: enough - KIB }))).message, `need ${enough} bytes`);
+});
+
 opening('refuses what is no options object, no link, no signal', async () => {
   for (const options of [null, 5, 'mailbox', true]) {
     const error = await failed(open(options as unknown as OpenOptions));

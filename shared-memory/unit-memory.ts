@@ -21,6 +21,7 @@ export const UNIT_BYTES_MIN = 64 * 1024;
 /** Byte offsets stay in 31 bits: no entry begins at the end. */
 export const UNIT_BYTES_MAX = 2 ** 31;
 const CHUNK_BYTES_USUAL = 256 * 1024;
+const CHUNKS_MIN = 2;
 const CHUNKS_USUAL = 64;
 const BYTES_PER_SLOT = 64;
 /** Each thread keeps a few numbers for every chunk that a unit can grow to. */
@@ -44,16 +45,25 @@ export interface UnitSizes {
  * InvariantError when not even two such chunks fit.
  */
 export function unitSizes(unitBytes: number, footprintMax: number, backpointers = 4): UnitSizes {
+  const { slotCount, chunkBytes, chunkCount } = divideUnit(unitBytes, footprintMax);
+  const given = `unitBytes=${unitBytes}, chunkBytes=${chunkBytes}`;
+  assert(chunkCount >= CHUNKS_MIN, `two chunks fit a unit: ${given}`);
+  return { slotCount, chunkBytes, chunkCount, streamHeaderWords: streamHeaderWords(backpointers) };
+}
+
+/** Whether unitSizes() accepts these sizes. */
+export function fitsUnit(unitBytes: number, footprintMax: number): boolean {
+  return divideUnit(unitBytes, footprintMax).chunkCount >= CHUNKS_MIN;
+}
+
+function divideUnit(unitBytes: number, footprintMax: number) {
   const usual = Math.min(CHUNK_BYTES_USUAL, ceilPowerOfTwo(unitBytes / CHUNKS_USUAL));
   // Smaller entries share a chunk, unless there are too few chunks then.
   const roomy = ceilPowerOfTwo(footprintMax);
   const least = 2 * roomy > unitBytes / 2 ? alignUp(footprintMax, CACHE_LINE_BYTES) : roomy;
   const chunkBytes = Math.max(least, usual);
   const slotCount = Math.max(64, ceilPowerOfTwo(unitBytes / BYTES_PER_SLOT) / 2);
-  const chunkCount = chunksIn(unitBytes, slotCount, chunkBytes);
-  const given = `unitBytes=${unitBytes}, chunkBytes=${chunkBytes}`;
-  assert(chunkCount >= 2, `two chunks fit a unit: ${given}`);
-  return { slotCount, chunkBytes, chunkCount, streamHeaderWords: streamHeaderWords(backpointers) };
+  return { slotCount, chunkBytes, chunkCount: chunksIn(unitBytes, slotCount, chunkBytes) };
 }
 
 /**

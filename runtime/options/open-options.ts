@@ -5,7 +5,8 @@ import { footprintMax, type LogSizes, nominalBytes } from '../../actors/log-memo
 import { ACTOR_THREADS_MAX, actorThreadsFor } from '../../actors/placement.ts';
 import { TangoError } from '../../actors/tango-error.ts';
 import { BACKPOINTERS_MAX, BACKPOINTERS_MIN } from '../../shared-memory/sequencer-layout.ts';
-import { UNIT_BYTES_MAX, UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
+import { fitsUnit, UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
+import { alignUp } from '../../shared-memory/words.ts';
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../log/arguments.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
@@ -110,7 +111,8 @@ export interface LogOptions extends LogSizes {
   readonly etcd: EtcdOptions | undefined;
 }
 
-const MIB = 1024 * 1024;
+const KIB = 1024;
+const MIB = 1024 * KIB;
 /** The default of `compaction.trigger`. */
 const COMPACT_AT = 0.5;
 const MS_MAX = 3_600_000;
@@ -233,14 +235,14 @@ function checkCompaction(compaction: unknown = true): number {
   throw invalid('compaction.trigger', trigger, 'a number above 0 and below 1');
 }
 
-/** The largest entry and some room beside it must fit a unit. */
+/** Two of the largest entries, their headers and the unit's own tables must fit a unit. */
 function checkFit(sizes: LogOptions): void {
-  try {
-    unitSizes(nominalBytes(sizes), footprintMax(sizes), sizes.backpointers);
-  } catch (cause) {
-    const text =
-      'logBytes must hold at least two of the largest entries: ' +
-      `logBytes=${sizes.logBytes}, entryBytesMax=${sizes.entryBytesMax}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
-  }
+  const fits = (bytes: number): boolean => fitsUnit(bytes, footprintMax(sizes));
+  if (fits(nominalBytes(sizes))) return;
+  let enough = alignUp(Math.max(nominalBytes(sizes), 2 * footprintMax(sizes)), KIB);
+  while (!fits(enough)) enough += KIB;
+  const text =
+    `logBytes is too small for two of the largest entries and their headers, which need ${enough} bytes: ` +
+    `logBytes=${sizes.logBytes}, entryBytesMax=${sizes.entryBytesMax}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; raise logBytes, or lower entryBytesMax`);
 }
