@@ -8,6 +8,7 @@ import { ANY_LENGTH, OperationTable } from '../runtime/objects/base/operation-ta
 import { SlicedObject } from '../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
+  type EarlierRemovals,
   ELEMENT_COUNT,
   elementSize,
   elementsSize,
@@ -188,12 +189,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** @internal */
-  protected [GROWTH_OF](operation: Operation<T>): number {
+  protected [GROWTH_OF](operation: Operation<T>, earlier?: EarlierRemovals): number {
     OPERATIONS.check(operation);
     if (operation[0] === PUSH) return elementsSize(operation.slice(1));
     if (operation[0] === CLEAR) return FREES_UNKNOWN;
-    if (this.#head === this.#tail) return ALWAYS_ALLOWED;
-    return -elementSize(contentOf(this.#elements[this.#head - this.#first]));
+    // All shifts have the same key, but each removes another element.
+    const [next, freed] = [this.#head + (earlier?.count ?? 0), earlier?.bytes ?? 0];
+    if (next >= this.#tail) return Math.min(-freed, ALWAYS_ALLOWED);
+    return -freed - elementSize(contentOf(this.#elements[next - this.#first]));
   }
 
   /** @internal */

@@ -208,4 +208,16 @@ inLongRun(sizeLimit)(
   },
 );
 
+sizeLimit('credits each of several shifts in one entry with its own element', async () => {
+  const tango = await logs.open(SMALL);
+  const queue = await tango.queue<string>('queue');
+  for (const length of [3000, 100, 500, 1000]) await queue.push('x'.repeat(length));
+  await fill(() => queue.push(VALUE));
+  const { usage } = new LogMemory(tango.handle.buffers);
+  const before = usage.moment().growth;
+  await Promise.all([queue.shift(), queue.shift(), queue.shift(), queue.shift()]);
+  const credited = before - usage.moment().growth;
+  assert.ok(Math.abs(credited - 4600) < 50, `credited=${credited}`);
+});
+
 sizeLimit.run();

@@ -2,6 +2,7 @@
 import type { LogReference } from '../records/log-reference.ts';
 import type { Update } from '../records/record.ts';
 import type { FrozenBytes, FrozenReferences } from './object-state.ts';
+import type { EarlierRemovals } from './state-growth.ts';
 
 /** Where a change takes effect. It may be kept, to read later what is there. */
 export interface ApplyContext extends LogReference {}
@@ -26,9 +27,10 @@ export interface Player {
   /**
    * Estimates by how many bytes the update would grow the encoded state of the current view; see
    * state-growth.ts. undefined: unknown, as for a class of the application or a failed view. May read a value
-   * from the log, so it must not be called in apply() or in a transaction body.
+   * from the log, so it must not be called in apply() or in a transaction body. The result includes
+   * what the `earlier` updates free.
    */
-  growthOf?(update: Update): number | undefined;
+  growthOf?(update: Update, earlier?: EarlierRemovals): number | undefined;
   /** The number of elements in the view, without catching up. O(1). undefined: it is not a collection. */
   count?(): number | undefined;
   /** The earliest expiry deadline in the view; Infinity if there is none. */

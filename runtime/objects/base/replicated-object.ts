@@ -61,7 +61,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
       references: () => this.references?.() ?? [],
       frozenReferences: () => this.#frozenReferences(),
       relocated: (update, at) => this.#relocated(update, at),
-      growthOf: (update) => (this.#failure ? undefined : estimateGrowth(hooks, update)),
+      growthOf: (update, earlier) =>
+        this.#failure ? undefined : estimateGrowth(hooks, update, earlier),
       count: () => hooks[ELEMENT_COUNT]?.(),
       nextDeadline: () => hooks[NEXT_DEADLINE]?.() ?? Number.POSITIVE_INFINITY,
       dueUpdates: (now, count) => dueUpdates(hooks, binding.id, now, count),

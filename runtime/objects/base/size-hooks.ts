@@ -6,19 +6,24 @@ import { decodeValue } from '../values/value-codec.ts';
 import {
   canEstimateGrowth,
   DUE_OPERATIONS,
+  type EarlierRemovals,
   FREES_UNKNOWN,
   GROWTH_OF,
   type SizeHooks,
 } from './state-growth.ts';
 
 /** @internal See Player.growthOf. Never throws. */
-export function estimateGrowth(object: SizeHooks, update: Update): number | undefined {
+export function estimateGrowth(
+  object: SizeHooks,
+  update: Update,
+  earlier?: EarlierRemovals,
+): number | undefined {
   const { operation, bytes, start, end } = update;
   // An update without bytes drops the object, whatever its class.
   if (start === end) return FREES_UNKNOWN;
   try {
     if (!canEstimateGrowth(object)) return undefined;
-    return object[GROWTH_OF]?.(operation ?? decodeValue(bytes, start, end));
+    return object[GROWTH_OF]?.(operation ?? decodeValue(bytes, start, end), earlier);
   } catch {
     // The operation is unknown, or the log cannot be read. Applying the update reports that.
     return undefined;

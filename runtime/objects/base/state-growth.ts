@@ -31,10 +31,16 @@ export const NEXT_DEADLINE = Symbol();
 /** @internal */
 export const DUE_OPERATIONS = Symbol();
 
+/** The earlier updates in the same log entry that remove data under the same key, and the bytes they free. */
+export interface EarlierRemovals {
+  readonly count: number;
+  readonly bytes: number;
+}
+
 /** @internal What built-in objects implement for the corresponding methods of Player. */
 export interface SizeHooks {
   /** A built-in class that overrides apply() must override this method too: see canEstimateGrowth(). */
-  [GROWTH_OF]?(operation: unknown): number;
+  [GROWTH_OF]?(operation: unknown, earlier?: EarlierRemovals): number;
   [ELEMENT_COUNT]?(): number;
   [NEXT_DEADLINE]?(): number;
   [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];

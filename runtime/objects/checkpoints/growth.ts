@@ -1,6 +1,6 @@
 /** How much changes would add to the data, estimated before they are appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
-import { ALWAYS_ALLOWED, FREES_UNKNOWN } from '../base/state-growth.ts';
+import { ALWAYS_ALLOWED, type EarlierRemovals, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
   isDrop,
   type ObjectId,
@@ -29,14 +29,14 @@ export function growthsOf(
   find: (object: ObjectId) => ObjectPlayer | undefined,
 ): Growth[] {
   const trials = new Map<ObjectPlayer, Trial>();
-  const freed = new Map<string, number>();
+  const freed = new Map<string, EarlierRemovals>();
   const growths = records.map((record) => {
     const growth = { bytes: 0, hasBulkRemoval: false };
     for (const update of record.kind === RecordKind.UPDATE ? [record] : record.updates) {
       const player = find(update.object);
-      const bytes = estimate(update, player);
+      const bytes = estimate(update, player, freed);
       if (bytes === FREES_UNKNOWN) growth.hasBulkRemoval = true;
-      else if (bytes !== undefined) growth.bytes += creditedOnce(update, bytes, freed);
+      else if (bytes !== undefined) growth.bytes += bytes;
       else if (player !== undefined) {
         const trial: Trial = trials.get(player) ?? new Map();
         trials.set(player, trial);
@@ -50,20 +50,28 @@ export function growthsOf(
   return growths;
 }
 
-function estimate(update: Update, player: ObjectPlayer | undefined): number | undefined {
-  if (isDrop(update)) return FREES_UNKNOWN;
-  return player === undefined ? recordBytes(update) : player.growthOf?.(update);
-}
-
 /**
- * All estimates refer to the same view. `freed`: by key, what the previous update of it was credited with.
+ * All estimates refer to the same view, so what the earlier updates of a key have freed is subtracted.
+ * `freed` records that, by key.
  */
-function creditedOnce({ object, keys }: Update, bytes: number, freed: Map<string, number>): number {
-  if (keys.length !== 1 || (bytes >= 0 && freed.size === 0)) return bytes;
-  const key = `${object} ${keys[0]}`;
-  const before = freed.get(key) ?? 0;
-  freed.set(key, Math.max(0, -bytes));
-  return bytes < 0 ? Math.min(bytes + before, ALWAYS_ALLOWED) : bytes + before;
+function estimate(
+  update: Update,
+  player: ObjectPlayer | undefined,
+  freed: Map<string, EarlierRemovals>,
+): number | undefined {
+  if (isDrop(update)) return FREES_UNKNOWN;
+  if (player === undefined) return recordBytes(update);
+  const key = update.keys.length === 1 ? `${update.object} ${update.keys[0]}` : undefined;
+  const earlier = key === undefined ? undefined : freed.get(key);
+  const total = player.growthOf?.(update, earlier);
+  if (key === undefined || total === undefined || total === FREES_UNKNOWN) return total;
+  const own = total + (earlier?.bytes ?? 0);
+  if (total >= 0) {
+    freed.delete(key);
+    return own;
+  }
+  freed.set(key, { count: (earlier?.count ?? 0) + 1, bytes: -total });
+  return Math.min(own, ALWAYS_ALLOWED);
 }
 
 /** Adds to each growth what its updates add. Updates that the object cannot apply count with their length. */
