@@ -279,6 +279,28 @@ history('watches and iterations of objects continue across trims', async () => {
   await watch.return?.();
 });
 
+history(
+  'an iterator over values in the log pins nothing, unless it belongs to a snapshot',
+  async () => {
+    const tango = await logs.open();
+    const map = await tango.map<string, number>('values', { values: 'log' });
+    const overwrite = async (value: number): Promise<void> => {
+      await map.set('changed', value);
+      await churn(tango);
+    };
+    await map.set('same', 0);
+    await map.set('changed', 1);
+    const values = map.values();
+    await overwrite(2);
+    assert.is(values.next().value, 0);
+    assert.is(await codeOf(async () => values.next()), 'ERR_TRIMMED');
+    const snapshot = await tango.at(await tango.log.tail());
+    const pinned = (await snapshot.map<string, number>('values', { values: 'log' })).values();
+    await overwrite(3);
+    assert.equal([...pinned], [0, 2]);
+  },
+);
+
 history('in a cluster, a process keeps its copy for its pins while another one trims', async () => {
   const cluster = new MemoryCluster({ random: new Random(1) });
   const join = async () =>
