@@ -76,6 +76,9 @@ export class CallerStep implements OwnStep {
     if (batches.batch.positions === 0 || batches.batch.bytes > writer.left) return;
     const { usage } = client.memory;
     const { bytes } = batches.batch;
+    // The journal writes the batch that reaches the reserve for deletions, and then grows the file.
+    const beforeReserve = writer.left - client.space.reserveBytes;
+    if (beforeReserve >= 0 && bytes > beforeReserve) return;
     step.write();
     // Only the journal knows which segments are free. It corrects this at its next step.
     usage.setDiskFree(usage.diskFree() - bytes);

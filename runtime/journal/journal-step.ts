@@ -10,6 +10,7 @@ import { LOG_NEWS } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { PlaceCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
+import { isFailedSync, isFull } from './journal-folder.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
 import { shrinkStep } from './shrinking.ts';
@@ -26,6 +27,8 @@ export class JournalStep {
   readonly #isInPlace: PlaceCheck;
   /** By how many bytes the file could grow, when the system was asked, and the file's size then. */
   #growth = { bytes: 0, atMs: 0, size: -1 };
+  /** When keepReserve() may try again after the disk has refused it. */
+  #reserveRetryMs = 0;
 
   constructor(
     client: LogClient,
@@ -95,6 +98,24 @@ export class JournalStep {
       },
       blocking: (call) => client.outside(call),
     });
+  }
+
+  /** Grows the file if less than the reserve for deletions is allocated and free. Only for the journal. */
+  keepReserve(): void {
+    const { writer } = this;
+    const client = this.#client;
+    if (writer.freeBytes(0) >= client.space.reserveBytes) return;
+    if (client.context.now() < this.#reserveRetryMs) return;
+    try {
+      client.outside(() => writer.segments.grow());
+      client.memory.journalFigures[Figure.FILE_BYTES] = writer.bytes;
+    } catch (error) {
+      if (!isFull(error as Error) || isFailedSync(error)) throw error;
+      this.#reserveRetryMs = client.context.now() + GROWTH_CACHE_MS;
+      // The cached free space of the disk may be out of date.
+      this.#growth.size = -1;
+    }
+    this.publishFreeSpace();
   }
 
   /** Publishes how many bytes the file can still take. Only the journal knows that: not for callers. */

@@ -24,6 +24,8 @@ export const EMPTY: JournalEnd = {
 
 /** Without a spare segment, this share of the last one is reserved for batches without entries. */
 const RESERVED_SHARE = 1 / 16;
+/** The largest shares of a segment that its batch headers take, and that one part of a checkpoint takes. */
+const [HEADERS_SHARE, PART_SHARE] = [1 / 64, 1 / 4];
 
 /** The checksum that a writer has just read back. */
 const FOUND = new Uint32Array(1);
@@ -75,12 +77,18 @@ export class JournalWriter {
     return this.segments.count > this.segments.usedCount;
   }
 
-  /** The bytes that batches can still take if the file can grow by `growthBytes`, which may be Infinity. */
+  /**
+   * The bytes that entries can still take if the file can grow by `growthBytes`, which may be Infinity. It
+   * errs on the low side: a checkpoint that fills the file before it ends blocks all later changes.
+   */
   freeBytes(growthBytes: number): number {
-    const { segmentBytes } = this.#shape;
+    const { segmentBytes, entryBytesMax } = this.#shape;
     const { count, usedCount } = this.segments;
     const whole = count + Math.floor(growthBytes / segmentBytes) - usedCount - 1;
-    return this.left + Math.max(0, whole) * segmentBytes;
+    // An entry does not span segments, so the end of a segment may stay unused.
+    const unusedEnd = Math.min(entryBytesMax, PART_SHARE * segmentBytes);
+    const bytes = this.left + Math.max(0, whole) * (segmentBytes - unusedEnd);
+    return Math.floor((1 - HEADERS_SHARE) * bytes);
   }
 
   /** Bytes that the next batch may have: what is left of the segment if `wanted` fit, or a whole one. */

@@ -145,9 +145,10 @@ export class Journal implements Actor {
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
     try {
+      steps.keepReserve();
       if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
     } catch {
-      // The file has the whole log, and stays larger than necessary.
+      // The file has the whole log, whatever its size.
     }
   }
 
@@ -224,6 +225,7 @@ export class Journal implements Actor {
     this.#seenMark = steps.writer.mark;
     sequencer.refuse(0);
     this.#answer(SlotOutcome.OK);
+    if (hasWritten) steps.keepReserve();
     const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;

@@ -90,7 +90,7 @@ export class Segments {
     const kept = ends.filter((end) => end > trimMark).length;
     const needed = Math.max(this.#used.length + 1, kept + SEGMENTS_MIN);
     try {
-      while (this.#count < needed) this.#grow();
+      while (this.#count < needed) this.grow();
     } catch (error) {
       const usesSpare = mayUseSpare && this.#count > this.#used.length;
       if (!usesSpare || !isFull(error as Error) || isFailedSync(error)) throw error;
@@ -141,7 +141,8 @@ export class Segments {
     return index;
   }
 
-  #grow(): void {
+  /** Adds a free segment to the file. If it throws, the number of segments is unchanged. */
+  grow(): void {
     writeBlank(this.#file, placeOf(this.#count, this.#bytes), this.#bytes);
     // BEFORE a batch says that it is there.
     this.#file.sync();

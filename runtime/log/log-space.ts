@@ -1,5 +1,5 @@
 /** Counts the bytes that a thread appends, and tells how much space the log uses and has left. */
-import type { LogMemory } from '../../actors/log-memory.ts';
+import { type LogMemory, nominalBytes } from '../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
 import { ENTRY_HEADER_BYTES } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
@@ -15,6 +15,8 @@ const PADDING_BYTES = 4;
 export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
 /** Above this share of a unit, free space is counted in chunks: their unused ends begin to matter. */
 const COUNTED_SHARE = 1 / 4;
+/** The reserve for deletions is at most half a segment of the store's file. */
+const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 
 interface SpaceClient {
   readonly memory: LogMemory;
@@ -34,6 +36,11 @@ export class LogSpace {
   readonly #client: SpaceClient;
   readonly streamBytes: number;
   readonly flushBytes: number;
+  /**
+   * The part of free() that only deletions and checkpoints may use. The journal allocates it in the store's
+   * file in advance, so other files cannot take it. 0 for a log in memory.
+   */
+  readonly reserveBytes: number;
   /** Appended by this thread, and not yet in the shared total. */
   pending = 0;
 
@@ -41,6 +48,9 @@ export class LogSpace {
     this.#client = client;
     this.streamBytes = client.memory.sequencer.headerWords * WORD_BYTES;
     this.flushBytes = client.memory.usage.step / FLUSHES_PER_STEP;
+    const { sizes } = client.memory;
+    const reserve = Math.min(RESERVE_BYTES_MAX, Math.floor(RESERVE_SHARE * nominalBytes(sizes)));
+    this.reserveBytes = sizes.hasWindow ? reserve : 0;
   }
 
   /** About the bytes that an entry takes, in memory and on disk. */

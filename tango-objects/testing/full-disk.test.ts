@@ -63,6 +63,63 @@ for (const [what, removal] of Object.entries(REMOVALS)) {
   });
 }
 
+const LONG_KEY = `const keyOf = (i) => String(i).padEnd(500, 'k');`;
+
+/** Returns a store with `count` keys, and the size of its file: a limit that leaves the disk no free byte. */
+function storeOnFullDisk(count: number, durability: 'commit' | 'later') {
+  const store = mkdtempSync(join(directory, 'taken-'));
+  const program = `${OPEN}${LONG_KEY}
+    for (let i = 0; i < ${count}; i++)
+      tango.transactSync(() => map.setSync(keyOf(i), value), { durability: '${durability}' });
+    await tango.close();`;
+  runLimited(program, store, 2 ** 20);
+  return { store, kibibytes: statSync(join(store, 'log')).size / 1024 };
+}
+
+// With 'commit' the caller writes the file, and with 'later' the journal does.
+for (const durability of ['commit', 'later'] as const) {
+  inLongRun(fullDisk)(`deletes keys after other files have filled the disk: ${durability}`, () => {
+    // These keys nearly fill the first segment.
+    const { store, kibibytes } = storeOnFullDisk(400, durability);
+    const program = `${OPEN}${LONG_KEY}
+      console.log(await setAll(0, 400).catch((error) => error.code));
+      for (let i = 10; i < 400; i++) await map.delete(keyOf(i));
+      await setAll(0, 20);
+      console.log(map.get(keyOf(9)).length, map.has(keyOf(10)));
+      await tango.close();`;
+    assert.is(runLimited(program, store, kibibytes), 'ERR_DISK_FULL\n4000 false\n');
+  });
+}
+
+inLongRun(fullDisk)('starts no checkpoint on a full disk that would fit only just', () => {
+  // Dropping the history frees less than a checkpoint needs. Each deletion brings the two closer.
+  const { store, kibibytes } = storeOnFullDisk(5000, 'later');
+  const program = `${OPEN}
+    for (const key of [...map.keys()]) await map.delete(key);
+    await tango.close();`;
+  runLimited(program, store, kibibytes);
+});
+
+inLongRun(fullDisk)('accepts clear() once deletions have used up the reserve, and shrinks', () => {
+  const store = mkdtempSync(join(directory, 'reserve-'));
+  // A log without checkpoints has no history to drop.
+  const fill = `${OPEN.replace('directory:', 'compaction: false, directory:')}${LONG_KEY}
+    await Promise.all(Array.from({ length: 4000 }, (_, i) => map.set(keyOf(i), value)));
+    await tango.close();`;
+  runLimited(fill, store, 2 ** 20);
+  const { size } = statSync(join(store, 'log'));
+  const program = `${OPEN}
+    try {
+      for (const key of [...map.keys()]) await map.delete(key);
+    } catch (error) {
+      console.log(error.code);
+    }
+    await map.clear();
+    while (tango.stats().disk.fileBytes > ${size / 2}) await new Promise((done) => setTimeout(done, 20));
+    await tango.close();`;
+  assert.is(runLimited(program, store, size / 1024), 'ERR_DISK_FULL\n');
+});
+
 /** A closed store in which 800 keys were written ten times. */
 async function storeWithHistory() {
   const store = mkdtempSync(join(directory, 'history-'));

@@ -10,6 +10,7 @@
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
+import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import {
@@ -68,6 +69,8 @@ export class Compaction {
    */
   #trimAt = 0;
   #retryAt = 0;
+  /** The counters at the start of the last checkpoint that failed, until deletions have allowed a retry. */
+  #failedAt: UsageMoment | undefined;
   /** The tail when a waiting change last made this thread compact. */
   #retriedAt: Position = -1;
   /** The tail after the last checkpoint that was written only because a change had no space. */
@@ -135,7 +138,9 @@ export class Compaction {
     this.#tended = { position: playback.position, pin };
     if (hasPinMoved) this.#trimAt = 0;
     if (hasChanged) this.#garbage.checkForRemovals();
-    if (hasPinMoved || hasChanged) this.checksAgainAt = { bytes: 0, appends: 0 };
+    const mayRetry = this.#mayFitAfterDeletions();
+    if (mayRetry) [this.#retryAt, this.#failedAt] = [0, undefined];
+    if (hasPinMoved || hasChanged || mayRetry) this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
   /** Applies both rules once, and answers requests. `isForced`: writes a checkpoint even if none is due. */
@@ -181,7 +186,7 @@ export class Compaction {
     if (client.counters.checkpoints !== written) yield* this.#trim();
   }
 
-  /** Whether a change of `bytes` would exceed the limit, or take the space that the next checkpoint needs. */
+  /** Whether a change of `bytes` would exceed the limit, or take the space that is reserved. */
   lacksSpace(bytes: number, overshoot = this.isOn && this.isWriting ? OVERSHOOT : 1): boolean {
     const { space, memory } = this.#context.client;
     const positions = memory.sequencer.tail() - memory.sequencer.trimMark();
@@ -190,7 +195,7 @@ export class Compaction {
       positions > BYTES_SHARE * space.positionsMax
     )
       return true;
-    return bytes + (this.isOn ? this.#garbage.costMax() : 0) > space.free();
+    return bytes + this.#reservedBytes() > space.free();
   }
 
   /** Compacts, or waits for the thread that does, until a change of `bytes` has space. False: it has none. */
@@ -231,7 +236,7 @@ export class Compaction {
   spaceError(bytes: number): TangoError {
     const { space } = this.#context.client;
     const used = space.used();
-    const reserved = this.isOn ? this.#garbage.costMax() : 0;
+    const reserved = this.#reservedBytes();
     const sizes = describeSizes(bytes, used, Math.min(space.limit, used + space.free() - reserved));
     if (space.isBoundByDisk()) {
       const text = `the disk is too full for the change and the next checkpoint: ${sizes}`;
@@ -244,6 +249,20 @@ export class Compaction {
     return new TangoError('ERR_LOG_FULL', `${text}; ${cause}, or ${space.adviceOnLimit()}`);
   }
 
+  /** The free space that is kept for the next checkpoint and for deletions. */
+  #reservedBytes(): number {
+    return this.isOn ? this.#garbage.costMax() + this.#context.client.space.reserveBytes : 0;
+  }
+
+  /** Whether a checkpoint has failed, and enough may have been deleted since for the next one to fit. */
+  #mayFitAfterDeletions(): boolean {
+    if (this.#failedAt === undefined) return false;
+    const { memory, space } = this.#context.client;
+    const { growth, removals } = memory.usage.moment();
+    if (removals > this.#failedAt.removals) return true;
+    return growth < this.#failedAt.growth && this.#garbage.costMax() <= space.free();
+  }
+
   #garbageMin(): number {
     return Math.min(GARBAGE_BYTES_MIN, GARBAGE_SHARE_MIN * this.#context.client.space.capacity());
   }
@@ -252,7 +271,7 @@ export class Compaction {
   readonly #isTooLong = (position: Position): boolean => {
     const { space, memory } = this.#context.client;
     if (memory.sequencer.tail() - position > POSITIONS_SHARE * space.positionsMax) return true;
-    const physical = space.used() + space.free() - this.#garbage.costMax();
+    const physical = space.used() + space.free() - this.#reservedBytes();
     return space.used(position) > BYTES_SHARE * Math.min(space.limit, physical);
   };
 
@@ -281,10 +300,12 @@ export class Compaction {
   *#tryCheckpoint(isForced: boolean): Procedure<void> {
     const { checkpointer, client } = this.#context;
     const takesOver = this.#writer.isBlocked(this.#garbage.costMax());
+    const moment = client.memory.usage.moment();
     try {
       yield* checkpointer.tryWrite(() => isForced || this.#isCheckpointDue(), { takesOver });
     } catch (error) {
       this.#retryAt = client.memory.usage.total() + this.#garbageMin();
+      this.#failedAt = moment;
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * The limit on the data of all objects: a share of `logBytes`, or of what the disk can hold. It is a policy,
- * so an estimate is enough, and a change that frees data is never refused.
+ * so an estimate is enough, and it never refuses a change that frees data.
  *
  * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth, and
  * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The
@@ -29,6 +29,8 @@ const STALE_SHARE = 1 / 8;
 /** Until then, refusals spend at most this share of the time on measuring. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
+/** On a full disk, this share of the reserve is kept for a clear() or drop, and the checkpoint after it. */
+const BULK_REMOVAL_SHARE = 1 / 8;
 
 interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
@@ -100,11 +102,16 @@ export class DataLimit {
     const spaceError = (yield* compaction.makeSpace(allowedBytes))
       ? undefined
       : compaction.spaceError(allowedBytes);
+    const reserveError = spaceError && this.#reserveError(allowedBytes);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
-      if (spaceError && growths[i].bytes >= 0 && !refusals.has(change))
-        refusals.set(change, spaceError);
       if (refusals.has(change)) continue;
+      const refusal =
+        growths[i].bytes >= 0 ? spaceError : !growths[i].hasBulkRemoval && reserveError;
+      if (refusal) {
+        refusals.set(change, refusal);
+        continue;
+      }
       client.memory.usage.track(growths[i].bytes, change.bytes + entryBytes);
       if (growths[i].hasBulkRemoval) client.memory.usage.noteBulkRemoval();
       entryBytes = 0;
@@ -190,6 +197,15 @@ export class DataLimit {
     }
     const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
     return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
+  }
+
+  /** Refuses deletions that have used up their reserve on a full disk, so that they do not wait for space. */
+  #reserveError(bytes: number): TangoError | undefined {
+    const { space } = this.#context.client;
+    const free = Math.max(0, Math.floor(space.free() - BULK_REMOVAL_SHARE * space.reserveBytes));
+    if (!space.isBoundByDisk() || bytes <= free) return undefined;
+    const text = `the disk is too full even for a deletion: needed=${bytes}, free=${free}`;
+    return new TangoError('ERR_DISK_FULL', `${text}; clear or drop an object, or free disk space`);
   }
 
   #warn(used: number, max: number): void {
