@@ -1,4 +1,5 @@
-/** Takes one measurement of the experiment `size`. Its argument and its output are JSON. */
+/** Takes one measurement of the experiment `size`. Its argument and each line of its output are JSON. */
+import { writeSync } from 'node:fs';
 import { loadPeer } from '../../stores/peer-packages.ts';
 
 export interface SizeStore {
@@ -12,12 +13,7 @@ export interface SizeStore {
 export type SizeTask =
   | { readonly kind: 'change'; readonly changes: number }
   | { readonly kind: 'reopen' }
-  | {
-      readonly kind: 'load';
-      readonly records: number;
-      readonly first: number;
-      readonly msMax: number;
-    }
+  | { readonly kind: 'load'; readonly records: number; readonly first: number }
   | {
       readonly kind: 'loop';
       readonly loop: 'setSync' | 'transaction' | 'get';
@@ -110,27 +106,33 @@ async function change(store: OpenStore, changes: number): Promise<SizeFigures> {
   return { rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
-/** Stops early if the store is full or the time is up. */
+/** Stops early if the store is full. Prints the figures after each batch, since the process may be killed. */
 async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<SizeFigures> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, refused] = [0, 0, 0, 0];
+  const figures = (): SizeFigures => ({
+    records,
+    refused,
+    rate: (1000 * records) / ms,
+    slowdown: ms / records / firstMsPerRecord,
+  });
   try {
-    while (records < task.records && ms < task.msMax) {
+    while (records < task.records) {
       const end = Math.min(task.records, records + BATCH);
       await setRecords(store, records, end, task.records);
       [records, ms] = [end, performance.now() - startMs];
       if (records <= task.first) firstMsPerRecord = ms / records;
+      print(figures());
     }
   } catch (error) {
     if ((error as { code?: string }).code !== 'ERR_LOG_FULL') throw error;
     refused = 1;
   }
-  return {
-    records,
-    refused,
-    rate: (1000 * records) / ms,
-    slowdown: ms / records / firstMsPerRecord,
-  };
+  return figures();
+}
+
+function print(figures: SizeFigures): void {
+  writeSync(1, `${JSON.stringify(figures)}\n`);
 }
 
 async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<SizeFigures> {
@@ -173,4 +175,4 @@ async function measure(place: SizeStore, task: SizeTask): Promise<SizeFigures> {
 }
 
 const [place, task] = JSON.parse(process.argv[2]);
-void measure(place, task).then((figures) => console.log(JSON.stringify(figures)));
+void measure(place, task).then(print);

@@ -27,7 +27,7 @@ const parameters = {
   recordsInMemory: { quick: 2000, full: 2_000_000 },
   /** The time per record is compared with the time per record of this many first ones. */
   firstRecords: { quick: 1000, full: 300_000 },
-  /** A peer's load is stopped after this time: a store that is nearly full can take minutes. */
+  /** A peer's load is stopped after this time: one batch can take minutes in a nearly full store. */
   peerLoadMs: { quick: 10_000, full: 35_000 },
   /** The duration of a loop, after a warm-up that is as long. */
   loopMs: { quick: 5, full: 400 },
@@ -87,10 +87,19 @@ function findContenders(report: Report): Contender[] {
   return contenders;
 }
 
-async function inProcess(store: SizeStore, task: SizeTask): Promise<SizeFigures> {
+/** Returns the last figures that the process has printed. Kills it after `timeout` ms, unless that is 0. */
+async function inProcess(store: SizeStore, task: SizeTask, timeout = 0): Promise<SizeFigures> {
   const argument = JSON.stringify([store, task]);
-  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, argument]);
-  return JSON.parse(stdout);
+  const options = { timeout, killSignal: 'SIGKILL' } as const;
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    [PROGRAM, argument],
+    options,
+  ).catch((error: { killed: boolean; stdout: string }) => {
+    if (error.killed && error.stdout !== '') return error;
+    throw error;
+  });
+  return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
 }
 
 async function measureHistory(all: Contender[], sizes: Sizes, report: Report): Promise<void> {
@@ -133,9 +142,9 @@ async function measureLoad(
   for (const one of all.filter(({ build }) => place === 'disk' || build !== undefined)) {
     using folder = new TrialFolder(tmpdir());
     const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
-    const msMax = one === OWN ? Number.MAX_SAFE_INTEGER : sizes.peerLoadMs;
-    const task = { kind: 'load', records, first: sizes.firstRecords, msMax } as const;
-    const figures = await inProcess({ build: one.build, directory }, task);
+    const timeout = one === OWN ? 0 : sizes.peerLoadMs;
+    const task = { kind: 'load', records, first: sizes.firstRecords } as const;
+    const figures = await inProcess({ build: one.build, directory }, task, timeout);
     samples.add(one, figures);
     if (figures.records === records) continue;
     const cause = figures.refused ? 'ERR_LOG_FULL' : 'the time limit';
