@@ -33,10 +33,11 @@ const FIELDS = 16;
 const SAMPLES = 2 ** 16;
 /** For a log that has no limit, or whose limit may be raised: 1 TiB in usual steps. Touched as it is used. */
 export const SAMPLES_UNBOUNDED = 2 ** 22;
-const [STEP_MIN, STEP_USUAL] = [256, 256 * 1024];
+/** The largest step must stay below the window and the backlog, which are measured in steps. */
+const [STEP_MIN, STEP_USUAL, STEP_MAX] = [256, 256 * 1024, 1024 * 1024];
 const STEPS_PER_LIMIT = 256;
 /** The ring covers several times the history, since checkpoints lie between the changes. */
-const STEPS_PER_HISTORY = SAMPLES / 8;
+const HISTORIES_PER_RING = 8;
 
 /** `limit` and `historyBytes` may be Infinity. */
 export function allocateUsage(
@@ -46,8 +47,10 @@ export function allocateUsage(
 ): SharedArrayBuffer {
   const buffer = new SharedArrayBuffer((FIELDS + samples) * LONG_BYTES);
   const longs = new BigInt64Array(buffer);
-  const forHistory = Number.isFinite(historyBytes) ? historyBytes / STEPS_PER_HISTORY : 0;
-  const step = Math.min(limit / STEPS_PER_LIMIT, Math.max(STEP_USUAL, forHistory));
+  const forHistory = Number.isFinite(historyBytes)
+    ? (historyBytes * HISTORIES_PER_RING) / samples
+    : 0;
+  const step = Math.min(limit / STEPS_PER_LIMIT, STEP_MAX, Math.max(STEP_USUAL, forHistory));
   storeLong(longs, STEP, ceilPowerOfTwo(Math.max(STEP_MIN, step)));
   storeLong(longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   return buffer;

@@ -10,7 +10,7 @@ import type { JournalWriter } from './journal-writer.ts';
 /** Small beside a segment, and large enough that its sync costs little. */
 const BATCH_BYTES_MAX = 256 * 1024;
 /** Opening verifies the first batch of every segment, so that batch ends once it has this many bytes. */
-const FIRST_BATCH_BYTES = 16 * 1024;
+export const FIRST_BATCH_BYTES = 16 * 1024;
 
 export class LogBatches {
   readonly batch: BatchWriter;
@@ -95,7 +95,9 @@ export class LogBatches {
     try {
       return this.#look.at(position);
     } catch (error) {
-      if (error instanceof TangoError && error.code === 'ERR_CORRUPT') return 'lost';
+      // Damage in the file must fail a backup: the copy would hide it behind valid checksums.
+      const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';
+      if (isCorrupt && !this.#client.isEvicted(position)) return 'lost';
       throw error;
     }
   }

@@ -2,6 +2,7 @@
 import { type Absent, BatchWriter } from './batch.ts';
 import type { JournalContents, JournalTaker } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
+import { FIRST_BATCH_BYTES } from './log-batches.ts';
 import type { StoreFile } from './store-file.ts';
 
 export class StoreRewriter implements JournalTaker {
@@ -9,6 +10,9 @@ export class StoreRewriter implements JournalTaker {
   readonly #batch: BatchWriter;
   #writer: JournalWriter | undefined;
   #trimMark = 0;
+  #hasNoTrims = true;
+  /** Whether the current batch is the first of its segment. */
+  #isFirstBatch = false;
 
   constructor(to: StoreFile) {
     this.#to = to;
@@ -35,6 +39,7 @@ export class StoreRewriter implements JournalTaker {
     if (writer === undefined) return;
     // Only what earlier batches have can be named.
     if (position >= writer.mark) this.#write(writer);
+    this.#hasNoTrims = false;
     this.#add(position, () => this.#batch.addTrimmed(writer.mark - position));
   }
 
@@ -45,9 +50,10 @@ export class StoreRewriter implements JournalTaker {
 
   #add(position: number, add: () => boolean): void {
     const writer = this.#begun(position);
+    if (this.#isFirstBatch && this.#batch.bytes >= FIRST_BATCH_BYTES) this.#write(writer);
     if (add()) return;
     this.#write(writer);
-    this.#batch.begin(writer.roomFor(Number.POSITIVE_INFINITY));
+    this.#beginBatch(writer.roomFor(Number.POSITIVE_INFINITY));
     add();
   }
 
@@ -56,13 +62,18 @@ export class StoreRewriter implements JournalTaker {
       const { file, shape } = this.#to;
       const end = { ...EMPTY, mark: position, trimMark: this.#trimMark };
       this.#writer = new JournalWriter(file, shape, end);
-      this.#batch.begin(this.#writer.roomFor(0));
+      this.#beginBatch(this.#writer.roomFor(0));
     }
     return this.#writer;
   }
 
   #write(writer: JournalWriter, head = { threads: 0, window: 0 }): void {
-    writer.write(this.#batch, { trimMark: this.#trimMark, ...head });
-    this.#batch.begin(writer.roomFor(0));
+    writer.write(this.#batch, { trimMark: this.#trimMark, hasNoTrims: this.#hasNoTrims, ...head });
+    this.#beginBatch(writer.roomFor(0));
+  }
+
+  #beginBatch(capacity: number): void {
+    this.#isFirstBatch = capacity === this.#to.shape.segmentBytes;
+    this.#batch.begin(capacity);
   }
 }

@@ -32,7 +32,7 @@ export function* trimBelow(client: LogAccess, position: Position): Procedure<voi
   yield* untilKept(client, client.tail());
   // Threads that have played the objects would go on without their entries; the next process could not.
   for (let at = sequencer.trimMark(); at < position; at++) {
-    refuseObjects(client, at);
+    refuseReadableObjects(client, at);
     if (at % LOOKED_AT_ONCE === 0) yield* pause(0);
   }
   yield* trimPrefix(client, position);
@@ -44,4 +44,14 @@ function refuseObjects(client: LogAccess, position: Position): void {
   if (new Look(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
   const text = `an entry of objects is trimmed by tango.forget(): position=${position}`;
   throw new TangoError('ERR_UNSUPPORTED', text, { position });
+}
+
+/** Ignores damaged history in the store's file, since trimming is the only way to remove the damage. */
+function refuseReadableObjects(client: LogAccess, position: Position): void {
+  try {
+    refuseObjects(client, position);
+  } catch (error) {
+    const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';
+    if (!isCorrupt || !client.isEvicted(position)) throw error;
+  }
 }

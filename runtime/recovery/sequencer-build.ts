@@ -174,6 +174,7 @@ class Scan {
         // What the record has at or above its base may be junk, which no scan finds: it has its place
         // all the same, or the record would be short, and a short one means that there is no more.
         const known = positions.filter((position) => position >= 0);
+        if (known.length === 0) continue;
         const all = [...new Set([...(this.#streams.get(stream) ?? []), ...known])];
         this.#streams.set(stream, all.sort((a, b) => b - a).slice(0, this.#k));
       }

@@ -27,6 +27,8 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);
   const { backpointers, entryBytesMax } = client.memory.sizes;
+  // A scan ignores checkpoints without records, so a log without streams lists one empty stream.
+  if (records.length === 0) records.push({ stream: 0, positions: Array(backpointers).fill(-1) });
   for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
     yield* appendSystemEntry(client, payload);
   }

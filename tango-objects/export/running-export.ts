@@ -2,7 +2,6 @@
  * `tango.export()`. The objects are copied BEFORE the first line: after that the export needs nothing of the
  * log, so a reader that is slow, or never comes back, keeps no writer waiting.
  */
-import { NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { nextTurn } from '../../runtime/log/abort.ts';
 import { invalid } from '../../runtime/log/arguments.ts';
 import { untilDurableOrRefused } from '../../runtime/log/kept.ts';
@@ -27,10 +26,7 @@ export async function* runningExport(
   // Only a full or failed disk lets the export contain changes that are not durable.
   await world.run(untilDurableOrRefused(world.client, world.playback.position));
   const { memory } = world.client;
-  const limit = memory.usage.limit();
-  // etcd does not record whether the limit was chosen, and 256 MiB is the default of earlier versions.
-  const isDefault = memory.processes !== undefined && limit === NOMINAL_LOG_BYTES;
-  const sizes = { ...memory.sizes, logBytes: isDefault ? Number.POSITIVE_INFINITY : limit };
+  const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
     yield line;
     if (isTurnOver()) await nextTurn();

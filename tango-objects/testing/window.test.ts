@@ -7,7 +7,10 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../actors/tango-error.ts';
+import { BatchReader } from '../../runtime/journal/batch.ts';
+import { placeOf } from '../../runtime/journal/segments.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
+import { readHeader } from '../../runtime/journal/store-shape.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { amount, IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../tango.ts';
@@ -177,6 +180,10 @@ window('damage in old history is reported when it is read, and is trimmed away',
   );
   await assertCorrupt(positionsOf(tango), offset);
   assert.is((await tango.log.read(steps[STEPS / 2])).kind, 'data');
+  await assertCorrupt(tango.backup(join(folder, 'backup')), offset);
+  const lines = [];
+  for await (const line of tango.export()) lines.push(line);
+  assert.ok(lines.some((line) => line.includes('"value"')));
 
   // The trimmer has to look at the damaged part to find that 1 MiB of history are enough.
   tango = await reopen(tango, { historyBytes: MIB });
@@ -186,6 +193,48 @@ window('damage in old history is reported when it is read, and is trimmed away',
   tango = await reopen(tango);
   assert.is((await positionsOf(tango)).at(-1), steps.at(-1));
 });
+
+window('log.trimPrefix removes damaged entries of the application', async () => {
+  const options = { compaction: false };
+  let tango = await openStore(options);
+  const positions = [];
+  for (let i = 0; i < 3 * WINDOW_STEPS; i++)
+    positions.push(await tango.log.append(bytesOf(`entry ${i}`)));
+  await tango.close();
+  const offset = damage('entry 20');
+  // This also shows that a log without streams is not scanned from its start.
+  tango = await openStore(options);
+  await assertCorrupt(tango.log.read(positions[20]), offset);
+  await tango.log.trimPrefix(positions[WINDOW_STEPS]);
+  const left = [];
+  for await (const { position } of tango.log.entries()) left.push(position);
+  assert.equal(left, positions.slice(WINDOW_STEPS));
+});
+
+window('the window stays small with the largest historyBytes', async () => {
+  const tango = await openStore({ historyBytes: Number.MAX_SAFE_INTEGER });
+  const steps = await writeHistory(tango, STEPS);
+  assertEvicted(tango, steps[STEPS / 4]);
+  await checkHistory(tango, steps);
+});
+
+window(
+  'a store that was rewritten for a larger limit is opened without reading all of it',
+  async () => {
+    let tango = await openStore({ logBytes: 64 * MIB });
+    const steps = await writeHistory(tango, 240);
+    tango = await reopen(tango, { logBytes: Number.POSITIVE_INFINITY });
+    await checkHistory(tango, steps);
+    await tango.close();
+    const bytes = readFileSync(storeFile());
+    const read = (into: Uint8Array, offset: number): number => bytes.copy(into, 0, offset);
+    const { id, backpointers, segmentBytes } = readHeader({ read }, STORE_NAME).shape;
+    const batches = new BatchReader(new Uint8Array(bytes), id, backpointers);
+    const first = batches.headerAt(placeOf(1, segmentBytes), Number.POSITIVE_INFINITY);
+    assert.ok(first!.bytes < segmentBytes / 8, 'open() verifies the first batch of every segment');
+    assert.ok(first!.hasNoTrims, 'readers need not search for trims');
+  },
+);
 
 for (const [place, label] of [
   ['in the newest checkpoint', 'state'],
