@@ -7,26 +7,24 @@ import { adoptedActor } from '../actors/adoption.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import type { ActorId } from '../actors/message.ts';
-import { gatewayThread, journalThread } from '../actors/placement.ts';
+import { outsideThread } from '../actors/placement.ts';
 import { monitorPlace, Watched, watchThreads } from '../actors/watch.ts';
 import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
-import type { ClusterMembership } from './cluster/clustered-log.ts';
-import type { FileIdentity } from './journal/disk-folder.ts';
+import type { BackendThreadData } from './backends/backend.ts';
+import { loadBackendActor } from './backends/backend-thread.ts';
 import type { ClientTimes } from './log/client-options.ts';
 
 export interface LogThreadData extends ActorThreadData {
   readonly times: ClientTimes;
   readonly watch: SocketAddress;
-  readonly directory?: string | undefined;
-  readonly store?: FileIdentity | undefined;
-  readonly cluster?: ClusterMembership | undefined;
+  /** Undefined if the log has no backend thread. */
+  readonly backend?: BackendThreadData | undefined;
 }
 
 const data = workerData as LogThreadData;
 const isHousekeeper = data.thread === data.buffers.sizes.actorThreads - 1;
-const isJournal = data.thread === journalThread(data.buffers.sizes);
-const isGateway = data.thread === gatewayThread(data.buffers.sizes);
+const isBackendThread = data.thread === outsideThread(data.buffers.sizes);
 void start();
 
 /** A function, since ending a thread while a module with a top-level await starts crashes the process. */
@@ -42,17 +40,14 @@ async function start(): Promise<void> {
   known.catch(() => {});
   // Loaded on this one thread only: a third of the time that a thread takes to start goes into its modules.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
-  const journaling = isJournal ? await import('./journal/journaling.ts') : undefined;
-  const gatewaying = isGateway ? await import('./cluster/gateway.ts') : undefined;
-  const hasClient = isHousekeeper || isJournal;
+  const backendActor =
+    isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
+  const hasClient = isHousekeeper || isBackendThread;
   const reading =
     hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
     reading?.readFromStore(memory);
-    const hosted =
-      journaling?.journalOn(data, memory, flight) ??
-      gatewaying?.gatewayOn(data, memory, flight) ??
-      actorsOn(memory, flight, housekeeping);
+    const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);
     return { ...hosted, watched: known.then(() => hosted.watched) };
   });
 }

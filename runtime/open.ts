@@ -1,9 +1,11 @@
-/** Opening a log in this process, and attaching further threads to it. */
-import { isMainThread } from 'node:worker_threads';
+/**
+ * Opens a log in this process, and attaches further threads to it. The steps are the same for every backend:
+ * see backends/backend.ts for the parts that differ.
+ */
 import { sequencerActor } from '../actors/actor-ids.ts';
 import { ActorSystem } from '../actors/actor-system.ts';
 import { newAddress, type SocketAddress } from '../actors/local-socket.ts';
-import { type LogBuffers, LogMemory } from '../actors/log-memory.ts';
+import { LogMemory } from '../actors/log-memory.ts';
 import { hostingThreads, placeActors, settle } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
@@ -14,31 +16,17 @@ import { refuseBun } from '../common/other-runtimes.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
-import { Figure } from '../shared-memory/journal-figures.ts';
-import { Pen } from '../shared-memory/journal-lock.ts';
-import type { ClusterMembership } from './cluster/clustered-log.ts';
-import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
-import type { StorePlace } from './journal/caller-step.ts';
-import type { FileIdentity } from './journal/disk-folder.ts';
-import type { Recovered } from './journal/disk-store.ts';
-import { DEFAULT_TIMES, type LinkKind } from './log/client-options.ts';
-import { checkDurableEnd, waitForWriteLock } from './log/closing.ts';
+import type { Backend, BackendClient, BackendThreadData } from './backends/backend.ts';
+import { connectBackend, openBackend } from './backends/choose-backend.ts';
+import type { LinkKind } from './log/client-options.ts';
 import { Deadline } from './log/deadline.ts';
-import { flushAtEnd, forgetEnd } from './log/last-flush.ts';
 import type { LogClient } from './log/log-client.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
 import type { Procedure } from './log/procedure.ts';
 import type { LogThreadData } from './log-worker.ts';
 import { verifyState } from './objects/checkpoints/state-start.ts';
-import { allocateOrAdvise } from './options/log-allocation.ts';
-import {
-  checkLink,
-  checkOpenOptions,
-  directoryOf,
-  type LogOptions,
-  type OpenOptions,
-} from './options/open-options.ts';
+import { checkLink, type OpenOptions } from './options/open-options.ts';
 import { repair } from './recovery/repair.ts';
 import { buildSequencer } from './recovery/sequencer-build.ts';
 import { type StalledMessage, Supervision } from './recovery/supervision.ts';
@@ -47,206 +35,158 @@ import { checkHandle, type TangoHandle, type TangoParts } from './tango-handle.t
 
 type ClassOf<T extends Tango> = new (parts: TangoParts) => T;
 
+/** The functions that undo the steps taken so far. They run in reverse order if a later step fails. */
+type Cleanups = (() => unknown)[];
+
 export interface AttachOptions {
-  /** Of the calling thread; default: what the log was opened with. */
+  /** How the calling thread reaches the log. Defaults to the `link` that the log was opened with. */
   readonly link?: LinkKind | undefined;
 }
+
+/** A thread cannot fill a log of this size in the time that the actor threads take to start. */
+const LARGE_LOG_BYTES = 64 * 2 ** 20;
 
 /** Like the package's open(), but without the built-in objects. */
 export async function open(options: OpenOptions = {}): Promise<Tango> {
   return openAs(Tango, options);
 }
 
-/** Like open, for a subclass of Tango. */
+/** Like open(), for a subclass of Tango. */
 export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOptions): Promise<T> {
   refuseBun();
-  const directory = directoryOf(options);
-  if (options.etcd !== undefined) return openClustered(Type, options);
-  if (directory === undefined) return openWith(Type, options);
-  return openKept(Type, options, directory);
+  const backend = await openBackend(options, async (source, etcd) => {
+    const tango = await openWith(Type, source);
+    try {
+      // The returned options have no signal: once the store has been migrated, it is too late to abort.
+      return await tango.moveTo(etcd);
+    } catch (error) {
+      await tango.close();
+      throw error;
+    }
+  });
+  return openWith(Type, backend);
 }
 
-/** `moves`: the log is on its way to a cluster. */
-async function openKept<T extends Tango>(
-  Type: ClassOf<T>,
-  options: OpenOptions,
-  directory: string,
-  moves = false,
-): Promise<T> {
-  const { KeptStore } = await import('./journal/disk-store.ts');
-  const store = await KeptStore.open(directory, options, moves);
+/** Opens the log in `backend`. The backend is closed together with the log, or at once if opening fails. */
+export async function openWith<T extends Tango>(Type: ClassOf<T>, backend: Backend): Promise<T> {
   try {
-    const all = store.optionsFor(options);
-    return await openWith(Type, all, moves ? store.toMove(all) : store);
+    installFirstProjection(backend);
+    await backend.load();
+    return await startOwner(Type, backend);
   } catch (error) {
-    await store.close();
+    await backend.close();
     throw error;
   }
 }
 
-async function openClustered<T extends Tango>(
-  Type: ClassOf<T>,
-  { directory, durability, ...options }: OpenOptions,
-): Promise<T> {
-  let next = options;
-  if (directory !== undefined) {
-    const { isStillIn } = await import('./cluster/migrate.ts');
-    const { etcd, ...own } = options;
-    if (isStillIn(directory, etcd as EtcdOptions)) {
-      const kept = await openKept(Type, { ...own, directory, durability }, directory, true);
-      try {
-        // Without the signal: once the store has moved, it is too late to abort.
-        next = await kept.moveTo(etcd as EtcdOptions);
-      } catch (error) {
-        await kept.close();
-        throw error;
-      }
-    }
-  }
-  const { joinLog } = await import('./cluster/clustered-log.ts');
-  const log = await joinLog(next);
-  return openWith(Type, log.options, log);
+/** Installs the log's first projection, and assigns its actors to threads. */
+function installFirstProjection({ memory, options, startsEmpty }: Backend): void {
+  const { storageUnits, replicas } = options;
+  const sequencer = options.sequencer ? sequencerActor(0) : NO_SEQUENCER;
+  const installed = memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
+  assert(installed === 'written', 'the layout store of a new log is empty');
+  // The sequencer of any other log is built from the existing entries, in continueLog().
+  if (options.sequencer && startsEmpty) memory.sequencer.setBuilt(1);
+  settle(memory.homes, placeActors(hostingThreads(options), storageUnits));
 }
 
-/** No thread fills as much memory in the time that another takes to start. */
-const WAITED_BYTES = 64 * 2 ** 20;
-
-export interface LogContents {
-  readonly cluster?: ClusterMembership;
-  readonly file?: FileIdentity | undefined;
-  /** The log's memory, if it is allocated already. */
-  readonly buffers?: LogBuffers;
-  /** Replace the options of open() while the log is built; migrate() still gets the original ones. */
-  readonly checked?: LogOptions;
-  /** Before any other thread knows of the log. */
-  fill(memory: LogMemory, options: LogOptions): Promise<Recovered> | undefined;
-  /** For a log on disk, once nothing can refuse the open. Until then the owner holds the write lock. */
-  startJournal?(link: MailboxLink): Promise<void>;
-  close?(): Promise<void>;
-}
-
-/** Like openAs, for a log that begins with what `store` holds. */
-export async function openWith<T extends Tango>(
-  Type: ClassOf<T>,
-  options: OpenOptions,
-  store?: LogContents,
-): Promise<T> {
-  const checked = store?.checked ?? checkOpenOptions(options);
-  const entry = threadEntry('runtime/log-worker');
-  const { link: kind, holeFillMs, sessionTimeoutMs, directory, compactAt } = checked;
-  const buffers = store?.buffers ?? allocateOrAdvise(checked);
-  const memory = new LogMemory(buffers);
-  const clusterMs = store?.cluster?.etcd.timeoutMs;
-  const times = { ...DEFAULT_TIMES, holeFillMs, sessionTimeoutMs, clusterMs };
-  installFirst(memory, checked, store === undefined);
-  const recovered = await store?.fill(memory, checked);
-  const owner = memory.threads.claim(checked.actorThreads, checked.actorThreads + 1);
-  const incarnation = memory.threads.incarnation(owner);
-  if (store?.startJournal) memory.journalPen.pass(Pen.JOURNAL, incarnation);
-  const flight = new Flight(memory.threads, owner);
-  const waitsForDisk = directory !== undefined && checked.durability === 'commit';
+/** Makes the calling thread the owner of a loaded log, and starts the actor threads. */
+async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): Promise<T> {
+  const { buffers, memory, times } = backend;
+  const { link: kind, actorThreads, compactAt } = backend.options;
+  const thread = memory.threads.claim(actorThreads, actorThreads + 1);
+  const incarnation = memory.threads.incarnation(thread);
+  const { forBackendThread, forAttachedThreads } = backend.share(incarnation);
+  const flight = new Flight(memory.threads, thread);
   const watch = newAddress();
   const supervision = new Supervision(memory);
-  const extra = { times, watch, directory, store: store?.file, cluster: store?.cluster };
-  // On the direct link the owner takes all steps itself, and begins at once. But the actors reclaim what is
-  // trimmed: a small log could run out of slots before they have started.
-  const waits = kind !== 'direct' || store !== undefined || checked.logBytes < WAITED_BYTES;
-  const system = await ActorSystem.start<LogThreadData>(
+  const system = await startActorThreads(backend, { flight, watch, supervision, forBackendThread });
+  const cleanups: Cleanups = [() => system.terminate(), () => supervision.end()];
+  try {
+    if (backend.signal?.aborted) throw abortedError(backend.signal);
+    const registrar = await Registrar.listen(memory, flight, thread + 1);
+    cleanups.push(() => registrar.close());
+    const backendClient = await backend.connect();
+    const own = { memory, kind, flight, thread, incarnation, times };
+    const { link, watched } = linkThread(own, backendClient, watch, cleanups);
+    supervision.begin(system, link);
+    link.client.needsActors = system.begin;
+    if (!backend.startsEmpty) await link.run(continueLog(link.client));
+    const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
+    const tango = new Type({
+      handle: { tangolog: 1, ...shared, ...forAttachedThreads },
+      memory,
+      link,
+      backendClient,
+      system,
+      owner: { backend, reopen: (next) => openAs(Type, next) },
+      watched,
+      closeShared: async () => {
+        await backend.beforeThreadsStop();
+        supervision.end();
+        // Attached threads are notified first, so that their operations fail with ERR_CLOSED.
+        await registrar.close();
+        await system.close();
+        await backend.close();
+      },
+    });
+    await backend.start(link, tango);
+    return tango;
+  } catch (error) {
+    for (const cleanup of cleanups.reverse()) await cleanup();
+    throw memoryError(error, 'lower entryBytesMax');
+  }
+}
+
+interface OwnerContext {
+  readonly flight: Flight;
+  /** The address of the monitor, which detects threads that exit. */
+  readonly watch: SocketAddress;
+  readonly supervision: Supervision;
+  readonly forBackendThread: BackendThreadData | undefined;
+}
+
+/** Starts the actor threads, and waits for them unless the owner can begin without them. */
+function startActorThreads(
+  { buffers, memory, options, times, startsEmpty }: Backend,
+  { flight, watch, supervision, forBackendThread }: OwnerContext,
+): Promise<ActorSystem<LogThreadData>> {
+  // On the direct link the owner performs the actors' steps itself, so it can use an empty log at once. Only
+  // the actors reclaim trimmed memory, though: a small log could run out of slots before they have started.
+  const waits = options.link !== 'direct' || !startsEmpty || options.logBytes < LARGE_LOG_BYTES;
+  return ActorSystem.start<LogThreadData>(
     {
       buffers,
       memory,
       flight,
-      entry,
-      extra,
+      entry: threadEntry('runtime/log-worker'),
+      extra: { times, watch, backend: forBackendThread },
       vacated: (thread, closing) => supervision.vacated(thread, closing),
       onMessage: (_thread, message) => supervision.onMessage(message as StalledMessage),
     },
     waits,
   );
-  const leavings: Leavings = [() => system.terminate(), () => supervision.end()];
-  try {
-    if (options.signal?.aborted) throw abortedError(options.signal);
-    const registrar = await Registrar.listen(memory, flight, owner + 1);
-    leavings.push(() => registrar.close());
-    const own = { memory, kind, flight, thread: owner, incarnation, times, waitsForDisk };
-    const place = directory && store?.file ? { directory, file: store.file } : undefined;
-    const { link, watched } = await linked(own, watch, place, leavings);
-    supervision.begin(system, link);
-    link.client.needsActors = system.begin;
-    if (store !== undefined) await link.run(continueLog(link.client));
-    const shared = { buffers, link: kind, times, compactAt, waitsForDisk, watch };
-    const tango = new Type({
-      // Other threads may outlive an owner that is a worker, and its lock on the directory.
-      handle: {
-        tangolog: 1,
-        ...shared,
-        store: isMainThread ? place : undefined,
-        registrar: registrar.address,
-      },
-      memory,
-      link,
-      system,
-      reopen: { options, open: (next) => openAs(Type, next) },
-      watched,
-      recovered,
-      closeShared: async () => {
-        forgetEnd(tango);
-        await waitForWriteLock(memory);
-        supervision.end();
-        // Attached threads are told first, so that their operations end with ERR_CLOSED.
-        await registrar.close();
-        await system.close();
-        await store?.close?.();
-        checkDurableEnd(link.client);
-      },
-    });
-    await store?.startJournal?.(link);
-    if (checked.isKept) flushAtEnd(tango, () => memory.journalFigures[Figure.TOLD_EARLY] !== 0);
-    return tango;
-  } catch (error) {
-    for (const leave of leavings.reverse()) await leave();
-    throw memoryError(error, 'lower entryBytesMax');
-  }
 }
 
-/** Prepares a log that begins with earlier contents. Writes nothing to a store. */
+/** Prepares a log that has existing entries. Writes nothing to the backend. */
 function* continueLog(client: LogClient): Procedure<void> {
-  // As after a failover: what was read says what the next entries of each stream follow.
+  // As after a failover, the sequencer learns the last positions of each stream by scanning the log.
   yield* buildSequencer(client, new Deadline(client));
   if (client.memory.sizes.hasWindow) yield* verifyState(client);
 }
 
-type Leavings = (() => unknown)[];
-
-/** The links of this thread to the log and to the monitor; adds to `leavings` what takes them back. */
-async function linked(
-  own: Omit<MailboxLinkOptions, 'repair' | 'gateway'>,
+/** Connects the calling thread to the log and to the monitor, and adds the cleanups for both connections. */
+function linkThread(
+  own: Omit<MailboxLinkOptions, 'repair'>,
+  { linkOptions }: BackendClient,
   watch: SocketAddress,
-  store: StorePlace | undefined,
-  leavings: Leavings,
-): Promise<{ readonly link: MailboxLink; readonly watched: Watched }> {
-  const { memory, thread, incarnation } = own;
-  // Loaded only where the log follows that of a cluster.
-  const cluster = memory.processes && (await import('./cluster/gateway-calls.ts'));
-  const steps =
-    store && own.kind === 'direct' ? await import('./journal/caller-step.ts') : undefined;
-  const ownStep = store && steps?.callerSteps(store);
-  const link = new MailboxLink({ ...own, repair, ownStep, gateway: cluster?.gatewayOf });
-  leavings.push(() => link.leave());
-  const watched = new Watched(monitorPlace(memory, watch), thread, incarnation);
-  leavings.push(() => watched.leave());
+  cleanups: Cleanups,
+): { readonly link: MailboxLink; readonly watched: Watched } {
+  const link = new MailboxLink({ ...own, ...linkOptions, repair });
+  cleanups.push(() => link.leave());
+  const watched = new Watched(monitorPlace(own.memory, watch), own.thread, own.incarnation);
+  cleanups.push(() => watched.leave());
   return { link, watched };
-}
-
-/** The log's first projection, and where its actors live. */
-function installFirst(memory: LogMemory, options: LogOptions, isEmpty: boolean): void {
-  const { storageUnits, replicas } = options;
-  const sequencer = options.sequencer ? sequencerActor(0) : NO_SEQUENCER;
-  const installed = memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
-  assert(installed === 'written', 'the layout store of a new log is empty');
-  // What a store holds comes first.
-  if (options.sequencer && isEmpty) memory.sequencer.setBuilt(1);
-  settle(memory.homes, placeActors(hostingThreads(options), storageUnits));
 }
 
 /** Like the package's attach(), but without the built-in objects. */
@@ -254,6 +194,7 @@ export async function attach(handle: TangoHandle, options?: AttachOptions): Prom
   return attachAs(Tango, handle, options);
 }
 
+/** Like attach(), for a subclass of Tango. */
 export async function attachAs<T extends Tango>(
   Type: ClassOf<T>,
   handle: TangoHandle,
@@ -262,34 +203,35 @@ export async function attachAs<T extends Tango>(
   checkHandle(handle);
   checkKeys('attach', options, ['link']);
   const kind = options.link === undefined ? handle.link : checkLink(options.link);
-  const { buffers, times, waitsForDisk } = handle;
   let tango: T | undefined;
-  let gone = false;
-  let leave = (): void => {};
+  let hasOwnerClosed = false;
+  let stopWaiting = (): void => {};
   const attachment = await Attachment.register(handle.registrar, () => {
-    gone = true;
-    if (tango === undefined) leave();
+    hasOwnerClosed = true;
+    if (tango === undefined) stopWaiting();
     else tango.ownerClosed();
   });
   const { thread, incarnation } = attachment.registration;
-  const leavings: Leavings = [() => attachment.leave()];
+  const cleanups: Cleanups = [() => attachment.leave()];
   try {
-    const memory = new LogMemory(buffers);
+    const memory = new LogMemory(handle.buffers);
     if (memory.sizes.hasWindow) (await import('./journal/file-reader.ts')).readFromStore(memory);
+    const backendClient = await connectBackend(handle, { memory, link: kind });
     const flight = new Flight(memory.threads, thread);
-    const own = { memory, kind, flight, thread, incarnation, times, waitsForDisk };
-    const { link, watched } = await linked(own, handle.watch, handle.store, leavings);
-    leave = () => watched.leave();
-    // BEFORE any thread may have to wait for this one: its death in flight must be noticed.
+    const own = { memory, kind, flight, thread, incarnation, times: handle.times };
+    const { link, watched } = linkThread(own, backendClient, handle.watch, cleanups);
+    stopWaiting = () => watched.leave();
+    // The monitor must know this thread BEFORE another thread may have to wait for it. Otherwise its exit in
+    // the middle of a step would go unnoticed.
     await link.holding(watched.introduced);
     const { isOwnerGone } = attachment;
     const closeShared = (): Promise<void> => attachment.leave();
-    tango = new Type({ handle, memory, link, watched, isOwnerGone, closeShared });
+    tango = new Type({ handle, memory, link, backendClient, watched, isOwnerGone, closeShared });
   } catch (error) {
-    for (const leave of leavings.reverse()) await leave();
+    for (const cleanup of cleanups.reverse()) await cleanup();
     throw memoryError(error, 'lower entryBytesMax');
   }
-  if (gone) {
+  if (hasOwnerClosed) {
     await tango.close();
     throw new TangoError('ERR_CLOSED', 'the log is closed');
   }

@@ -5,8 +5,7 @@ import type { SocketAddress } from '../actors/local-socket.ts';
 import type { LogBuffers, LogMemory } from '../actors/log-memory.ts';
 import type { Watched } from '../actors/watch.ts';
 import { invalid } from '../common/arguments.ts';
-import type { StorePlace } from './journal/caller-step.ts';
-import type { Recovered } from './journal/disk-store.ts';
+import type { Backend, BackendClient, BackendHandle } from './backends/backend.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
 import type { LogThreadData } from './log-worker.ts';
@@ -16,17 +15,13 @@ import type { OpenOptions } from './options/open-options.ts';
  * What another thread needs to attach: structured-cloneable, valid in this process only. Pass it
  * as it is, for example in `workerData`.
  */
-export interface TangoHandle {
+export interface TangoHandle extends BackendHandle {
   readonly tangolog: 1;
   readonly buffers: LogBuffers;
   readonly link: LinkKind;
   readonly times: ClientTimes;
   /** The trigger of OpenOptions.compaction, or 0. */
   readonly compactAt: number;
-  /** Whether callers are told only what is on the disk. */
-  readonly waitsForDisk?: boolean;
-  /** undefined: attached threads leave the store's file to the journal. */
-  readonly store?: StorePlace | undefined;
   readonly registrar: SocketAddress;
   readonly watch: SocketAddress;
 }
@@ -66,16 +61,19 @@ function adviceOn(handle: unknown): string {
   return 'by `workerData` or `postMessage`; this one went through JSON, or is of another process';
 }
 
+/** What open() and attach() pass to the constructor of Tango. */
 export interface TangoParts {
   readonly handle: TangoHandle;
   readonly memory: LogMemory;
   readonly link: MailboxLink;
-  readonly recovered?: Recovered | undefined;
+  readonly backendClient: BackendClient;
+  /** The actor threads. Only the owner has them. */
   readonly system?: ActorSystem<LogThreadData>;
-  /** The owner's: with what it has opened the log, and how it opens another Tango of its class. */
-  readonly reopen?: {
-    readonly options: OpenOptions;
-    readonly open: (options: OpenOptions) => Promise<unknown>;
+  /** Present only in the thread that opened the log. */
+  readonly owner?: {
+    readonly backend: Backend;
+    /** Opens another log as an instance of the same class, after a migration. */
+    readonly reopen: (options: OpenOptions) => Promise<unknown>;
   };
   readonly watched: Watched;
   /** For attached threads. Needs no event loop. */

@@ -7,15 +7,11 @@ import { TangoError } from '../common/tango-error.ts';
 import { apart } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
-import { flushBeforeLeaving } from './log/closing.ts';
-import { untilKept } from './log/durable-results.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
-import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { takeTurns } from './log/turns.ts';
-import { prepareNextOpen } from './next-open.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
 import type {
   AsyncBody,
@@ -35,9 +31,7 @@ import { SharedLog } from './shared-log.ts';
 import { StateSizes } from './stats/state-sizes.ts';
 import {
   attachedTo,
-  clusterStats,
   difference,
-  diskStats,
   type TangoStats,
   unitStats,
   withMemory,
@@ -238,7 +232,7 @@ export class Tango implements AsyncDisposable {
     const { client } = this.#parts.link;
     return this.#inSteps(async () => {
       await this.settled();
-      await this.#step(untilKept(client, client.tail(), false));
+      await this.#step(this.#parts.backendClient.flush(client));
     });
   }
 
@@ -254,7 +248,7 @@ export class Tango implements AsyncDisposable {
     return this.#inSteps(async () => {
       await this.settled();
       const { backUp } = await apart(() => import('./journal/backup.ts'));
-      return backUp(this.#copied(), to);
+      return backUp({ ...this.#copied(), backend: this.#parts.backendClient }, to);
     });
   }
 
@@ -271,7 +265,7 @@ export class Tango implements AsyncDisposable {
     checkKeys('migrate', to, ['etcd']);
     const next = await this.moveTo(to.etcd);
     try {
-      return (await this.#parts.reopen!.open(next)) as this;
+      return (await this.#parts.owner!.reopen(next)) as this;
     } catch (cause) {
       const text = 'the log has moved, and could not be opened there: open it with `etcd`';
       throw new TangoError('ERR_CLOSED', `${text}: ${(cause as Error).message}`, { cause });
@@ -280,11 +274,14 @@ export class Tango implements AsyncDisposable {
 
   /** @internal As migrate, but resolves to the options with which the log is opened there. */
   async moveTo(etcd: EtcdOptions): Promise<OpenOptions> {
-    const { reopen } = this.#parts;
+    const { owner } = this.#parts;
     this.#gate.check();
-    if (reopen === undefined) throw notOwner();
+    if (owner === undefined) throw notOwner();
     const { migrate } = await apart(() => import('./cluster/migrate.ts'));
-    const next = await this.#inSteps(() => migrate(this.#copied(), reopen.options, etcd));
+    const { backend } = owner;
+    const next = await this.#inSteps(() =>
+      migrate(this.#copied(), backend.migrationOptions(), etcd),
+    );
     this.#hasEnded = true;
     // BEFORE this thread leaves, and its lock could be broken.
     this.#parts.memory.sequencer.lockForEver();
@@ -342,8 +339,7 @@ export class Tango implements AsyncDisposable {
       views: { position: this.#views.position, objects: this.#views.hosted.byId.size },
       busy: client.busy,
       attached: attachedTo(memory),
-      disk: sequencer.isKept ? diskStats(memory, this.#parts.recovered) : undefined,
-      cluster: clusterStats(memory),
+      ...this.#parts.backendClient.stats(),
     };
     return withMemory(others, client, this.stateSizes);
   }
@@ -420,19 +416,18 @@ export class Tango implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { memory, link, system, closeShared } = this.#parts;
+    const { memory, link, owner, backendClient, closeShared } = this.#parts;
     removeClient(this.#waiting);
     // Changes made in this turn count as under way.
     this.#follower.end();
     this.stateSizes.end();
     this.#views.close();
-    if (system !== undefined) memory.threads.markClosed();
-    if (system !== undefined && !this.#hasEnded) prepareNextOpen(this.#views);
-    // The owner also waits for the replacement of a dead journal, which has to write the end of the log.
-    const hasJournal = () => system === undefined || !isJournalMissing(memory);
-    const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && hasJournal();
+    if (owner !== undefined) memory.threads.markClosed();
+    if (!this.#hasEnded) owner?.backend.beginClose(this.#views);
+    const isBackendReady = () => owner?.backend.isReadyToClose() ?? true;
+    const isDone = () => !this.#views.line.isPending && this.#stepping === 0 && isBackendReady();
     if (!this.#hasEnded) await link.drained(DRAIN_MS_MAX, isDone);
-    const lost = system === undefined ? await flushBeforeLeaving(link) : undefined;
+    const lost = owner === undefined ? await backendClient.beforeDetach(link) : undefined;
     this.#leave();
     await closeShared();
     if (lost !== undefined) throw lost;

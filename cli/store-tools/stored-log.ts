@@ -1,10 +1,10 @@
 /** A store on the disk as a log that only this process knows: read, and not changed. */
 
+import { ReadOnlyBackend } from '../../runtime/backends/read-only-backend.ts';
 import { shortBytes } from '../../runtime/dashboard/shown-figures.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';
-import { checkOpenOptions } from '../../runtime/options/open-options.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
@@ -40,10 +40,9 @@ export async function withStored<T>(
   return await use(at, tango, store);
 }
 
-function openReadOnly(store: ReadOnlyStore): Promise<Tango> {
+async function openReadOnly(store: ReadOnlyStore): Promise<Tango> {
   const { entryBytesMax, backpointers } = store.shape;
   const units = { storageUnits: 1, spareUnits: 0, replicas: 1 };
   const options = { ...units, entryBytesMax, backpointers, compaction: false };
-  const checked = { ...checkOpenOptions(options), hasWindow: true };
-  return openWith(Tango, options, { checked, fill: (memory) => store.fill(memory) });
+  return openWith(Tango, new ReadOnlyBackend(store, options));
 }

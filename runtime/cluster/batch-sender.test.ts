@@ -16,8 +16,8 @@ import { membershipOf } from '../log/membership.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { Answers } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
+import type { OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, decodeEntries } from './entry-batch.ts';
-import type { OwnBatch } from './etcd/cluster-log.ts';
 import { gatewayOf } from './gateway-calls.ts';
 
 const ETCD = { endpoints: ['127.0.0.1:2379'], prefix: 'p' };

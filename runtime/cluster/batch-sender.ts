@@ -15,8 +15,8 @@ import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { PROCEDURES_MAX } from '../log/procedure-runs.ts';
 import { type Answers, type Asked, askedBy } from './answers.ts';
+import type { ClusterLog, OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
-import type { ClusterLog, OwnBatch } from './etcd/cluster-log.ts';
 import { APPEND_WORDS, PAYLOAD_GONE } from './gateway-calls.ts';
 
 /** Each takes as long as the cluster's disks. */

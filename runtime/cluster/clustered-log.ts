@@ -1,6 +1,6 @@
 /** The owner's side of a log that follows a cluster's: joins the cluster, and takes the sizes of all. */
 import { isDeepStrictEqual } from 'node:util';
-import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
+import type { LogBuffers } from '../../actors/log-memory.ts';
 import { invalid } from '../../common/arguments.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { firstIncarnation, processAfter } from '../../shared-memory/process-table.ts';
@@ -17,6 +17,16 @@ export interface ClusterMembership extends ClusterOptions {
   readonly hasOwnLimit?: boolean;
 }
 
+export interface JoinedLog {
+  readonly cluster: ClusterMembership;
+  /** The caller's options, with the sizes of the shared log. */
+  readonly options: OpenOptions;
+  /** This process's shared memory, allocated for those sizes. */
+  readonly buffers: LogBuffers;
+  /** The start of the range of thread incarnations that belongs to this process. */
+  readonly firstIncarnation: number;
+}
+
 const SESSION_MS_MIN = 1000;
 /** It has to fit a request of etcd with what belongs to it. */
 const ENTRY_BYTES_MAX = 1.4 * 1024 * 1024;
@@ -31,7 +41,7 @@ export function checkClustered(options: OpenOptions): void {
  * upgraded or given a higher limit, so that a refusal leaves etcd as it was. After such a change the signal
  * no longer counts.
  */
-export async function joinLog(options: OpenOptions) {
+export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
   const { etcd, sessionTimeoutMs, ...usual } = checkUsual(options);
   const { replicas } = usual;
   const own = usual.storageUnits / replicas;
@@ -54,12 +64,11 @@ export async function joinLog(options: OpenOptions) {
   };
   const { process, shape } = await joinCluster({ etcd, sessionTimeoutMs }, first, given, prepare);
   assert(prepared !== undefined, 'a process that has joined has prepared its memory');
-  const numbered = firstIncarnation(processAfter(shape.processesBefore ?? 0, process));
   return {
     cluster: { etcd, sessionTimeoutMs, process, hasOwnLimit: usual.logBytes < shape.logBytes },
     options: { ...options, ...prepared.sizes, signal },
     buffers: prepared.buffers,
-    fill: ({ threads }: LogMemory): undefined => void threads.numberFrom(numbered),
+    firstIncarnation: firstIncarnation(processAfter(shape.processesBefore ?? 0, process)),
   };
 }
 

@@ -8,7 +8,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { Survivors } from '../../shared-memory/process-table.ts';
 import { type Stalls, sessionLookMs, sessionStalls } from '../../shared-memory/stalls.ts';
 import type { LogClient } from '../log/log-client.ts';
-import type { ClusterLog } from './etcd/cluster-log.ts';
+import type { ClusterLog } from './cluster-log.ts';
 
 /** After the cluster has refused it. */
 const AGAIN_MS = 1000;

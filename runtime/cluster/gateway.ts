@@ -16,7 +16,6 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
-import { assert } from '../../shared-memory/assert.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import { processAfter, type Survivors } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
@@ -28,9 +27,9 @@ import { clientOn } from '../log/thread-client.ts';
 import { repair } from '../recovery/repair.ts';
 import { Answers, type Asked, askedBy } from './answers.ts';
 import { BatchSender } from './batch-sender.ts';
+import type { ClusterListener, ClusterLog, OwnBatch } from './cluster-log.ts';
 import type { ClusterMembership } from './clustered-log.ts';
 import { EndedThreads } from './ended-threads.ts';
-import type { ClusterListener, ClusterLog, OwnBatch } from './etcd/cluster-log.ts';
 import { openClusterLog } from './etcd/etcd-log.ts';
 import { GATEWAY_BEGINS } from './gateway-calls.ts';
 import { isInLog, LogFollower } from './log-follower.ts';
@@ -48,7 +47,7 @@ export const SURVIVORS_FIELDS: readonly string[] = ['upTo', 'living'];
 interface GatewayThread {
   readonly thread: ThreadIndex;
   readonly times: ClientTimes;
-  readonly cluster?: ClusterMembership | undefined;
+  readonly cluster: ClusterMembership;
 }
 
 /** The gateway looks as often by itself. */
@@ -60,7 +59,6 @@ export function gatewayOn(
   memory: LogMemory,
   flight: Flight,
 ): HostedActors {
-  assert(cluster !== undefined, 'the owner has joined the cluster');
   const client = clientOn({ memory, flight, thread, times, repair });
   let host: Pick<ActorHost, 'flush' | 'untilTimer'> | undefined;
   const wake = (): void => {

@@ -11,9 +11,9 @@ import { type Procedure, pause } from '../log/procedure.ts';
 import { Line } from '../log/queue.ts';
 import { Turns } from '../log/turns.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
+import type { OwnBatch } from './cluster-log.ts';
 import { decodeEntries, trimmedBy } from './entry-batch.ts';
 import { EntryPlacer } from './entry-placer.ts';
-import type { OwnBatch } from './etcd/cluster-log.ts';
 
 /** Between two looks whether threads still need what the others have trimmed, or have made room. */
 const HELD_MS = 5;

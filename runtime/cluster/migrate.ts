@@ -62,9 +62,6 @@ export async function migrate(
   etcd: EtcdOptions,
 ): Promise<OpenOptions> {
   const { client } = log;
-  if (client.gateway !== undefined) {
-    throw new TangoError('ERR_UNSUPPORTED', 'the log is that of a cluster already');
-  }
   const next = { ...options, etcd };
   // What cannot be opened there stays here.
   checkClustered(next);

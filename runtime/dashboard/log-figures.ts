@@ -123,7 +123,9 @@ export class FiguresReader {
       format: FIGURES_FORMAT,
       tail,
       decidedMark: Math.min(tail, sequencer.decidedMark()),
-      durableMark: sequencer.isKept ? Math.min(tail, sequencer.durableMark()) : undefined,
+      durableMark: memory.capabilities.hasDurableMark
+        ? Math.min(tail, sequencer.durableMark())
+        : undefined,
       size: readLogSize(memory),
       tape: readTape(memory, map, tail),
       epoch: map.epoch,

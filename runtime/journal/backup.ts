@@ -1,7 +1,6 @@
 /** A copy of a running log, as a store of its own: all that is below the tail of one moment. */
 import { randomInt } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
-import { firstIncarnation, processAfter, processOf } from '../../shared-memory/process-table.ts';
 import { untilDurableOrRefused } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -21,13 +20,18 @@ export interface LogToCopy {
   readonly holds: { hold(position: Position): void; release(position: Position): void };
 }
 
+interface BackupSource extends LogToCopy {
+  /** See BackendClient in runtime/backends/backend.ts. */
+  readonly backend: { incarnationsUsed(writtenBy: number): number };
+}
+
 /** Trims may overtake a copy. After this many attempts the backup fails. */
 const ATTEMPTS_MAX = 3;
 
 /**
  * Resolves to the position that the copy reaches, exclusive. Rejects with ERR_TRIMMED if trims overtake it.
  */
-export async function backUp(log: LogToCopy, directory: string): Promise<Position> {
+export async function backUp(log: BackupSource, directory: string): Promise<Position> {
   const { path, lock, folder } = await takeDirectory(directory, 'backup');
   try {
     if (hasStore(path)) throw new Error('there is a store already');
@@ -48,7 +52,7 @@ export async function backUp(log: LogToCopy, directory: string): Promise<Positio
 }
 
 /** Resolves to undefined if a trim has overtaken the copy. Only a complete copy stays in the folder. */
-async function tryBackUp(log: LogToCopy, folder: JournalFolder): Promise<Position | undefined> {
+async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Position | undefined> {
   const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
   let isComplete = false;
   try {
@@ -68,10 +72,10 @@ async function tryBackUp(log: LogToCopy, folder: JournalFolder): Promise<Positio
  * returns undefined if an entry that existed when the tail was read has been trimmed before it was copied.
  */
 function* copy(
-  { client, holds }: LogToCopy,
+  { client, holds, backend }: BackupSource,
   { file, shape }: StoreFile,
 ): Procedure<Position | undefined> {
-  const { sequencer, threads, processes } = client.memory;
+  const { sequencer } = client.memory;
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
@@ -83,16 +87,10 @@ function* copy(
     const end = client.tail();
     const writer = new JournalWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
     const batches = new LogBatches(client, shape.segmentBytes);
-    // Threads that open the copy get numbers that no thread has had here, in any process: also not in one
-    // that has come and gone while this one was cut off.
-    const numbered = (): number => {
-      if (processes === undefined) return threads.numbered();
-      const highest = Math.max(processes.highest(), processOf(batches.writtenBy));
-      return firstIncarnation(processAfter(highest, 1));
-    };
     const write = (): void => {
+      const threads = backend.incarnationsUsed(batches.writtenBy);
       // No position above the copy was ever granted there.
-      const head = { trimMark, threads: numbered(), window: 0, hasNoTrims: true };
+      const head = { trimMark, threads, window: 0, hasNoTrims: true };
       client.outside(() => writer.write(batches.batch, head));
     };
     // Once at least: a store has its end from its last batch.

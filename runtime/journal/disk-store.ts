@@ -121,19 +121,6 @@ export class KeptStore {
     return { ...made, ...Object.fromEntries(given), directory };
   }
 
-  /** For a move to etcd: the log has no journal, so the store stays as it is if the move fails. */
-  toMove(options: OpenOptions) {
-    checkOpenOptions(options);
-    return {
-      checked: {
-        ...checkOpenOptions({ ...options, directory: undefined, durability: undefined }),
-        hasWindow: true,
-      },
-      fill: (memory: LogMemory, checked: LogOptions) => this.fill(memory, checked),
-      close: () => this.close(),
-    };
-  }
-
   /** Does not change the store. */
   async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const startedMs = performance.now();

@@ -21,7 +21,7 @@ export class EntryAppends {
     this.#client = client;
     this.urgent = urgent;
     // Within a process there is nothing to wait for.
-    this.#underWayMax = client.gateway === undefined ? 1 : UNDER_WAY_MAX;
+    this.#underWayMax = client.memory.capabilities.appendsLocally ? 1 : UNDER_WAY_MAX;
   }
 
   /**

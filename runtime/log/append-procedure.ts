@@ -106,7 +106,7 @@ function* reactToRefusal(
     case SlotOutcome.FULL: {
       const { extents, from } = client.map.active;
       if (extents.some(({ chain }) => chain.length === 0)) throw lostError(client, from);
-      if (!sequencer.isKept)
+      if (!client.memory.capabilities.hasDurableMark)
         throw new TangoError('ERR_LOG_FULL', 'the log has no free position: trim it');
       // The journal frees slots by evicting durable positions.
       yield* waitForJournal(client);

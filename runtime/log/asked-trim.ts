@@ -25,9 +25,8 @@ export function* trimEntry(client: LogAccess, position: Position): Procedure<voi
 }
 
 export function* trimBelow(client: LogAccess, position: Position): Procedure<void> {
-  const { sequencer } = client.memory;
-  const hasSuccessors = sequencer.isKept || client.gateway !== undefined;
-  if (!hasSuccessors) return yield* trimPrefix(client, position);
+  const { sequencer, capabilities } = client.memory;
+  if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
   // Everything below the tail is decided then.
   yield* untilKept(client, client.tail());
   // Threads that have played the objects would go on without their entries; the next process could not.

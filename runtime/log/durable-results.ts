@@ -32,8 +32,8 @@ export function* untilKept(
   position: Position,
   mayBlock = true,
 ): Procedure<void> {
-  const { sequencer } = client.memory;
-  if (!sequencer.isKept) return;
+  const { sequencer, capabilities } = client.memory;
+  if (!capabilities.hasDurableMark) return;
   while (sequencer.durableMark() < position) {
     if (mayBlock) checkJournal(client);
     yield* ask(client, MessageType.JOURNAL_SYNC, position);
@@ -42,8 +42,9 @@ export function* untilKept(
 
 /** Ends once the disk has every position below `position`, or refuses writes: it is full, or has failed. */
 export function* untilDurableOrRefused(client: LogAccess, position: Position): Procedure<void> {
-  const { sequencer } = client.memory;
-  while (sequencer.isKept && sequencer.durableMark() < position && sequencer.refused() === 0) {
+  const { sequencer, capabilities } = client.memory;
+  if (!capabilities.hasDurableMark) return;
+  while (sequencer.durableMark() < position && sequencer.refused() === 0) {
     checkJournal(client);
     const { outcome } = yield* send(client, MessageType.JOURNAL_SYNC, position);
     if (outcome === ACTOR_EXITED) yield* pause(SUCCESSOR_MS);
@@ -60,7 +61,7 @@ function checkJournal(client: LogAccess): void {
 
 /** Ends once the disk knows up to where the log is trimmed. */
 export function* untilTrimsKept(client: LogAccess): Procedure<void> {
-  if (!client.memory.sequencer.isKept) return;
+  if (!client.memory.capabilities.hasDurableMark) return;
   while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
@@ -71,7 +72,7 @@ export function* untilRefused(client: LogAccess, isDone: () => boolean): Procedu
 
 /** Ends once the disk has nothing at `position` any more. */
 export function* keepTrim(client: LogAccess, position: Position): Procedure<void> {
-  if (!client.memory.sequencer.isKept) return;
+  if (!client.memory.capabilities.hasDurableMark) return;
   yield* untilKept(client, position + 1);
   while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position))) checkJournal(client);
 }
@@ -99,8 +100,10 @@ function* ask(client: LogAccess, type: MessageType, position: Position): Procedu
 
 /** At most the tail. Every position below it may leave the process. */
 export function keptTail(client: LogAccess): Position {
-  const { sequencer } = client.memory;
-  return sequencer.isKept ? Math.min(client.tail(), sequencer.durableMark()) : client.tail();
+  const { sequencer, capabilities } = client.memory;
+  return capabilities.hasDurableMark
+    ? Math.min(client.tail(), sequencer.durableMark())
+    : client.tail();
 }
 
 /** Throws ERR_DISK_FAILED if keptTail() will never reach the tail. */

@@ -13,9 +13,10 @@ const DEADLINE_MS = 10_000;
 /** Of a log to which others append all the time: each look finds another tail. */
 function busyClient(): LogClient {
   let tail = 0;
-  const sequencer = { isKept: false, refused: () => 0 };
+  const sequencer = { refused: () => 0 };
+  const memory = { sequencer, capabilities: { hasDurableMark: false } };
   const arrivals = new Arrivals(new ViewTable(allocateViewTable(1)));
-  return { tail: () => tail++, arrivals, memory: { sequencer } } as unknown as LogClient;
+  return { tail: () => tail++, arrivals, memory } as unknown as LogClient;
 }
 
 feeds('one that finds nothing for itself leaves the thread to others', async () => {

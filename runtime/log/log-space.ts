@@ -137,7 +137,7 @@ export class LogSpace {
 
   /** The bytes that the disk does not have yet. */
   #backlog(): number {
-    const { sequencer, usage } = this.#client.memory;
-    return sequencer.isKept ? usage.bytesSince(sequencer.durableMark()) : 0;
+    const { sequencer, usage, capabilities } = this.#client.memory;
+    return capabilities.hasDurableMark ? usage.bytesSince(sequencer.durableMark()) : 0;
   }
 }

@@ -90,7 +90,9 @@ export class MailboxLink {
     const soon = (task: () => void, isAtOnce: boolean): void =>
       isAtOnce ? this.atTurnEnd(task) : setImmediate(task);
     const waiting = { kick: kickNow, own: this.#ownStep, soon };
-    this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
+    this.#disk = memory.capabilities.hasDurableMark
+      ? new KeptResults(this.client, waiting)
+      : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
@@ -126,7 +128,7 @@ export class MailboxLink {
   /** Call after an operation has begun: its messages leave and its replies are taken. */
   kick(): void {
     // The gateway may begin while this thread goes on.
-    if (this.client.gateway !== undefined) this.#host.flush();
+    if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
     if (this.client.busy === 0) {
       // It has ended already, and may have left a message for a storage unit.
       if (!this.#left) this.#host.flush();

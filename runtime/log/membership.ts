@@ -1,6 +1,7 @@
 /** Which thread serves what, and which threads live, from the tables in shared memory. */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { directoryOf, journalThread, outsideThread } from '../../actors/placement.ts';
+import { NO_THREAD } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Membership } from './client-options.ts';
 
@@ -25,5 +26,6 @@ export function hasThreads({ sizes, threads }: LogMemory): boolean {
 
 /** Whether the journal's thread has died, and the owner has not replaced it yet. */
 export function isJournalMissing({ sizes, threads }: LogMemory): boolean {
-  return sizes.isKept === true && threads.state(journalThread(sizes)) !== ThreadState.ALIVE;
+  const thread = journalThread(sizes);
+  return thread !== NO_THREAD && threads.state(thread) !== ThreadState.ALIVE;
 }

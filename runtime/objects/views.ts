@@ -268,7 +268,7 @@ export class Views {
       transact: (body) => this.transactions.transact(body),
       transactSync: (body) => this.transactions.transactSync(body),
       until: (read, signal) => told(this.#until(read, signal)),
-      told: this.client.memory.sizes.isKept ? told : undefined,
+      told: this.client.memory.capabilities.hasDurableMark ? told : undefined,
       withDurability: (durability, calls) => {
         const before = kept;
         if (durability !== undefined) kept = this.link.keptFor(durability);
@@ -282,7 +282,7 @@ export class Views {
       updateAt: (at) => this.#updateAt(at),
       turn: () => this.run(pause(0)),
       inTurns: (result) => this.link.inTurns(result),
-      syncCluster: this.client.gateway && this.sync,
+      syncCluster: this.client.memory.capabilities.hasOtherProcesses ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
     };
   };
@@ -290,7 +290,7 @@ export class Views {
   #sendNow(): void {
     const { client, gate, playback, transactions } = this;
     if (transactions.isInBody || playback.isApplying || !gate.isOpen) return;
-    if (client.gateway === undefined && !client.isMoving) this.#plain.settle();
+    if (client.memory.capabilities.appendsLocally && !client.isMoving) this.#plain.settle();
     else this.#plain.flush();
   }
 
@@ -329,7 +329,8 @@ export class Views {
     // Own changes are read, awaited or not; but no read waits for a cluster: all else would wait, too.
     const { client } = this;
     const { mayBePending } = this.#plain;
-    if (mayBePending && client.gateway === undefined && !client.isMoving) this.#plain.settle();
+    if (mayBePending && client.memory.capabilities.appendsLocally && !client.isMoving)
+      this.#plain.settle();
     if (!client.isTail(this.playback.position)) this.play();
   }
 

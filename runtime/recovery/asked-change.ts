@@ -30,16 +30,15 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   if (sequencer !== undefined && sequencer !== 'replace' && sequencer !== 'none') {
     throw invalid('sequencer', sequencer, "'replace' or 'none'");
   }
-  // The sequencer keeps positions within reach of the disk (protocol.md#durable).
-  if (sequencer === 'none' && client.memory.sequencer.isKept) {
-    throw invalid('sequencer', sequencer, "'replace', since the log is kept on disk");
-  }
-  if (sequencer === 'none' && client.memory.sizes.isClustered) {
-    throw invalid('sequencer', sequencer, "'replace', since the log is that of a cluster");
+  const { outlivesProcess, hasOtherProcesses } = client.memory.capabilities;
+  // Only the sequencer can limit how far the tail runs ahead of the disk (protocol.md#durable), and a gateway
+  // needs the sequencer to place entries.
+  if (sequencer === 'none' && outlivesProcess) {
+    throw invalid('sequencer', sequencer, "'replace' for a log on disk or in a cluster");
   }
   if (add !== undefined) {
-    const { replicas, isClustered } = client.memory.sizes;
-    if (isClustered) {
+    const { replicas } = client.memory.sizes;
+    if (hasOtherProcesses) {
       const text = 'the log is that of a cluster, and has to fit the memory of each process';
       throw new TangoError('ERR_UNSUPPORTED', text);
     }

@@ -203,8 +203,8 @@ class Scan {
   /** The first checkpoint that is whole ends the scan at its base. */
   #collect(part: CheckpointPart): void {
     // Earlier builds could write an empty one while they opened a store, whatever streams that had.
-    const { sequencer, sizes } = this.#client.memory;
-    const mayBeOfStore = sizes.isKept || sizes.isClustered || sequencer.builtEpoch() === 0;
+    const { sequencer, capabilities } = this.#client.memory;
+    const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;
     const parts = this.#parts.get(part.base) ?? [];
     if (!parts.some((one) => one.part === part.part)) parts.push(part);

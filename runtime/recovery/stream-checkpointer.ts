@@ -15,14 +15,18 @@ const LOCKED_PAUSE_MS = 0.05;
 
 /** Appends a checkpoint if enough was appended since the last one; `least`: in positions. */
 export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): Procedure<void> {
-  const { sequencer, sizes, usage } = client.memory;
+  const { sequencer, capabilities, usage } = client.memory;
   // Its entries would take the positions of others.
-  if (sizes.isClustered === true) return;
+  if (!capabilities.appendsLocally) return;
   const every = Math.max(least, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
   const last = sequencer.checkpointPosition();
   const everyBytes = Math.max(EVERY_BYTES, BYTES_PER_STREAM * sequencer.streamsKnown);
-  if (base - last < every && !(sizes.isKept && usage.bytesSince(last) >= everyBytes)) return;
+  if (
+    base - last < every &&
+    !(capabilities.outlivesProcess && usage.bytesSince(last) >= everyBytes)
+  )
+    return;
   const records = yield* takeRecords(client);
   if (records === undefined) return;
   sequencer.raiseCheckpointPosition(base);

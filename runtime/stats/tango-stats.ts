@@ -4,7 +4,7 @@ import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { THREAD_COUNTERS, type ThreadCounter } from '../../actors/thread-counters.ts';
 import { Figure } from '../../shared-memory/journal-figures.ts';
-import { processOf } from '../../shared-memory/process-table.ts';
+import { type ProcessTable, processOf } from '../../shared-memory/process-table.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { Recovered } from '../journal/disk-store.ts';
@@ -168,8 +168,7 @@ export function difference(
   return result;
 }
 
-export function clusterStats({ processes, threads }: LogMemory): ClusterStats | undefined {
-  if (processes === undefined) return undefined;
+export function clusterStats({ threads }: LogMemory, processes: ProcessTable): ClusterStats {
   return {
     process: processOf(threads.numbered()),
     processes: processes.count(),

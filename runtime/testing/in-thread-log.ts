@@ -25,9 +25,9 @@ import { firstIncarnation } from '../../shared-memory/process-table.ts';
 import { clearInterval, setInterval } from '../../shared-memory/real-time.ts';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { NO_THREAD, type ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { ClusterLog } from '../cluster/etcd/cluster-log.ts';
+import { connectBackend } from '../backends/choose-backend.ts';
+import type { ClusterLog } from '../cluster/cluster-log.ts';
 import { Gateway } from '../cluster/gateway.ts';
-import { gatewayOf } from '../cluster/gateway-calls.ts';
 import { type ClientTimes, DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { MailboxLink } from '../log/mailbox-link.ts';
 import { clientOn } from '../log/thread-client.ts';
@@ -84,9 +84,13 @@ export async function openInThread<T extends Tango>(
   const monitor = monitorPlace(memory, watch);
   await watchThreads(monitor);
   const registrar = await Registrar.listen(memory, flight, thread + 1);
+  const backend = isClustered ? 'etcd' : 'memory';
+  const backendClient = await connectBackend({ backend }, { memory, link: kind });
   return new Type({
+    backendClient,
     handle: {
       tangolog: 1,
+      backend,
       buffers,
       link: kind,
       times,
@@ -103,7 +107,7 @@ export async function openInThread<T extends Tango>(
       incarnation,
       times,
       repair,
-      gateway: cluster && gatewayOf,
+      ...backendClient.linkOptions,
     }),
     watched: new Watched(monitor, thread, incarnation),
     closeShared: async () => {

@@ -29,7 +29,7 @@ export async function* runningExport(
   const { memory } = world.client;
   const limit = memory.usage.limit();
   // etcd does not record whether the limit was chosen, and 256 MiB is the default of earlier versions.
-  const isDefault = memory.processes !== undefined && limit === NOMINAL_LOG_BYTES;
+  const isDefault = memory.capabilities.hasOtherProcesses && limit === NOMINAL_LOG_BYTES;
   const sizes = { ...memory.sizes, logBytes: isDefault ? Number.POSITIVE_INFINITY : limit };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
     yield line;

@@ -25,7 +25,7 @@ export function stopAtClose(views: Views): number[] {
   const threads = ownedThreads(views);
   const others = threads.filter((thread) => thread !== client.incarnation);
   // A log in memory ends with its owner, and so do its jobs.
-  if (client.memory.sizes.isKept || client.gateway !== undefined) void stopThreads(views, others);
+  if (client.memory.capabilities.outlivesProcess) void stopThreads(views, others);
   return threads;
 }
 
@@ -40,7 +40,7 @@ export function stopBeforePools(views: Views): void {
  * Returns the function to call if the migration fails, so that later crashes count again.
  */
 export function prepareMigration(views: Views): () => void {
-  const threads = views.client.gateway === undefined ? ownedThreads(views) : [];
+  const threads = views.client.memory.capabilities.hasOtherProcesses ? [] : ownedThreads(views);
   const write = (code: typeof FLAG_THREADS | typeof UNFLAG_THREADS): void => {
     if (threads.length > 0) void writeToAll(views, [code, threads, ThreadFlag.MIGRATING]);
   };

@@ -120,11 +120,14 @@ const ROOMS = [
   'runtime/objects/hosting/',
   'runtime/objects/history/',
   'runtime/objects/',
+  // The interface that etcd/ implements.
+  'runtime/cluster/cluster-log.ts',
   'runtime/cluster/etcd/',
   'runtime/options/',
   'runtime/journal/',
   'runtime/cluster/',
   'runtime/stats/',
+  'runtime/backends/',
   'runtime/dashboard/',
   'runtime/',
 ] as const;

@@ -11,8 +11,8 @@
  */
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
+import type { OwnBatch } from '../cluster-log.ts';
 import { keysNow, type Mark } from './catch-up.ts';
-import type { OwnBatch } from './cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';

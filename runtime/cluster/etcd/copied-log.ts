@@ -7,7 +7,7 @@
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterShape } from './cluster-log.ts';
+import type { ClusterShape } from '../cluster-log.ts';
 import type { EtcdClient, Patience, Transaction } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, Target } from './etcd-messages.ts';

@@ -1,15 +1,15 @@
 /** A log that several processes share through an etcd cluster. runtime/cluster/README.md has the protocol. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
-import { Appender } from './appender.ts';
-import type { Mark } from './catch-up.ts';
 import type {
   ClusterListener,
   ClusterLog,
   ClusterShape,
   GivenSizes,
   OwnBatch,
-} from './cluster-log.ts';
+} from '../cluster-log.ts';
+import { Appender } from './appender.ts';
+import type { Mark } from './catch-up.ts';
 import { CopiedLog } from './copied-log.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, lapsedFailure } from './etcd-failure.ts';

@@ -11,6 +11,7 @@ import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs, unheldDelay } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
+import type { ClusterListener, OwnBatch } from '../cluster-log.ts';
 import {
   baseOf,
   type Found,
@@ -23,7 +24,6 @@ import {
   readContents,
   readMark,
 } from './catch-up.ts';
-import type { ClusterListener, OwnBatch } from './cluster-log.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, EventType, Target, WATCH_KEYS } from './etcd-messages.ts';

@@ -1,7 +1,7 @@
 /** The keys of a log in etcd, and what they hold: see runtime/cluster/README.md. */
 import { limitOf, nominalBytes } from '../../../actors/log-memory.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterShape } from './cluster-log.ts';
+import type { ClusterShape } from '../cluster-log.ts';
 
 export interface Base {
   /** Of the last batch that is trimmed; 0: none is. */

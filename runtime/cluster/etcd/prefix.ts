@@ -1,6 +1,6 @@
 /** Begins a log under a prefix, or finds out whether the one that is there is one, and the same. */
 import { TangoError } from '../../../common/tango-error.ts';
-import type { ClusterShape, GivenSizes } from './cluster-log.ts';
+import type { ClusterShape, GivenSizes } from '../cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { type EtcdFailure, Status } from './etcd-failure.ts';
 import { STATUS, Target } from './etcd-messages.ts';

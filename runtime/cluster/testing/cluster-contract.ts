@@ -5,7 +5,7 @@ import { Random } from '../../../actors/testing/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { ClusterLog } from '../etcd/cluster-log.ts';
+import type { ClusterLog } from '../cluster-log.ts';
 import { Recorder } from './recorder.ts';
 
 /** A log of its own for each test. */

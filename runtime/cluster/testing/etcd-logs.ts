@@ -1,5 +1,5 @@
 /** Processes that share a log in a test's own etcd. */
-import type { ClusterLog } from '../etcd/cluster-log.ts';
+import type { ClusterLog } from '../cluster-log.ts';
 import { joinCluster, openClusterLog } from '../etcd/etcd-log.ts';
 import type { EtcdOptions } from '../etcd/etcd-options.ts';
 

@@ -10,7 +10,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs, setTimeout } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterShape } from '../etcd/cluster-log.ts';
+import type { ClusterShape } from '../cluster-log.ts';
 import type {
   Batch,
   ClusterEvent,

@@ -1,7 +1,7 @@
 /** What the processes of a MemoryCluster share. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterShape, OwnBatch } from '../etcd/cluster-log.ts';
+import type { ClusterShape, OwnBatch } from '../cluster-log.ts';
 
 export interface MemoryClusterOptions {
   readonly random: Random;

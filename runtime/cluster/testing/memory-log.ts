@@ -1,7 +1,7 @@
 /** One process of a MemoryCluster, and what may happen to it. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterListener, ClusterLog, ClusterShape, OwnBatch } from '../etcd/cluster-log.ts';
+import type { ClusterListener, ClusterLog, ClusterShape, OwnBatch } from '../cluster-log.ts';
 import type { Batch, ClusterEvent, MemoryClusterState } from './memory-events.ts';
 
 /** An operation that a caller waits for. */

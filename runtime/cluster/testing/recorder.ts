@@ -1,6 +1,6 @@
 /** A listener that remembers what it was told, and notices what no listener may be told. */
 import type { Position } from '../../log/log-entry.ts';
-import type { ClusterListener, OwnBatch } from '../etcd/cluster-log.ts';
+import type { ClusterListener, OwnBatch } from '../cluster-log.ts';
 
 export interface RecordedBatch {
   readonly position: Position;

@@ -166,7 +166,9 @@ export class Snapshot implements ObjectsAt {
  * checkpoints, so a snapshot has to pin the lowest position that it reads instead of its own position.
  */
 function pinsCopy(client: LogClient): boolean {
-  return client.gateway !== undefined && client.memory.sizes.historyBytes !== undefined;
+  return (
+    client.memory.capabilities.hasOtherProcesses && client.memory.sizes.historyBytes !== undefined
+  );
 }
 
 /** The lowest position that the objects at `position` depend on. Throws ERR_TRIMMED. */

@@ -143,7 +143,10 @@ export class Sessions {
   /** The incarnations of all threads that this process has had so far. */
   ofProcess(): readonly [first: number, last: number] {
     const last = this.#memory.threads.numbered();
-    return [this.#memory.processes === undefined ? 0 : firstIncarnation(processOf(last)), last];
+    return [
+      this.#memory.capabilities.hasOtherProcesses ? firstIncarnation(processOf(last)) : 0,
+      last,
+    ];
   }
 
   #begin(): void {

@@ -9,7 +9,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { Random } from '../../../actors/testing/simulation/random.ts';
-import type { ClusterLog } from '../../../runtime/cluster/etcd/cluster-log.ts';
+import type { ClusterLog } from '../../../runtime/cluster/cluster-log.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';

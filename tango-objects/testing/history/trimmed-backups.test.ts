@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { MemoryBackendClient } from '../../../runtime/backends/memory-backend.ts';
 import { backUp } from '../../../runtime/journal/backup.ts';
 import { EntryAppends } from '../../../runtime/log/append-entry.ts';
 import { trimBelow, trimEntry } from '../../../runtime/log/asked-trim.ts';
@@ -42,7 +43,8 @@ function backUpWith(
     while (!step.done) step = copy.next(yield step.value);
     return step.value;
   }
-  return backUp({ client, holds, run: (copy) => run(interfered(copy)) }, directory);
+  const backend = new MemoryBackendClient(client.memory);
+  return backUp({ client, holds, backend, run: (copy) => run(interfered(copy)) }, directory);
 }
 
 async function fillWithCounter(tango: Tango, count = ENTRIES): Promise<void> {

@@ -1,7 +1,7 @@
 /** What the owner appends when it closes a store, so that the next open has little to read. */
-import type { Procedure } from './log/procedure.ts';
-import type { Views } from './objects/views.ts';
-import { checkpointStreams } from './recovery/stream-checkpointer.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 
 /**
  * A checkpoint delays close(), so it is written only if it is small compared with the changes it replaces.
@@ -15,8 +15,7 @@ const STREAM_POSITIONS_MIN = 512;
 export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
   const { sequencer } = client.memory;
   // A store that was only read stays as it is.
-  if (!sequencer.isKept || sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0)
-    return;
+  if (sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
     if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);

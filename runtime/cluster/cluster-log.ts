@@ -1,5 +1,5 @@
 /** The log that processes share, as a gateway sees it: batches in one order; positions count entries. */
-import type { Position } from '../../log/log-entry.ts';
+import type { Position } from '../log/log-entry.ts';
 
 /** Set by the process that came first. Only `logBytes` can change later, and only upwards. */
 export interface ClusterShape {

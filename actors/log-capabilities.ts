@@ -1,0 +1,35 @@
+/**
+ * The properties of a log that depend on its backend (runtime/backends/backend.ts). Code that has to behave
+ * differently for some backends reads one of these flags, so that it needs no change for a new backend. The
+ * flags are plain booleans that never change, and are cheap enough for hot paths.
+ */
+export interface LogCapabilities {
+  /** The log is still there after this process has exited, and another process may continue it. */
+  readonly outlivesProcess: boolean;
+  /**
+   * An entry is visible in memory before it is durable. The sequencer's durable mark says how far the log has
+   * been flushed. Without this capability the mark is meaningless, and there is nothing to wait for.
+   */
+  readonly hasDurableMark: boolean;
+  /**
+   * This process assigns the positions, so an append waits for no other process. Otherwise appends go through
+   * the gateway, and an entry that the process placed by itself would take the position of another entry.
+   */
+  readonly appendsLocally: boolean;
+  /** Other processes use the log too, and the storage units hold this process's copy of it. */
+  readonly hasOtherProcesses: boolean;
+}
+
+/** Derives the capabilities from the flags in a log's sizes, which every thread has. */
+export function capabilitiesOf(sizes: {
+  readonly isKept?: boolean;
+  readonly isClustered?: boolean;
+}): LogCapabilities {
+  const { isKept = false, isClustered = false } = sizes;
+  return {
+    outlivesProcess: isKept || isClustered,
+    hasDurableMark: isKept,
+    appendsLocally: !isClustered,
+    hasOtherProcesses: isClustered,
+  };
+}

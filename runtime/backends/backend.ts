@@ -1,0 +1,156 @@
+/**
+ * A backend is the place where a log lives: memory, a directory on disk, or an etcd cluster. Threads always
+ * read the log through shared memory. The backend decides what that memory starts with, where appended
+ * entries go, and when they are durable.
+ *
+ * A backend has one part for each kind of thread:
+ *
+ *   Backend         the owner, which is the thread that calls open()
+ *   BackendClient   every thread that uses the log, including the owner
+ *   backend thread  an actor thread that does the backend's I/O, if it has any (backend-thread.ts)
+ *
+ * Only choose-backend.ts and backend-thread.ts select an implementation. Other code calls these interfaces,
+ * or reads a flag of `LogMemory.capabilities`.
+ */
+import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
+import type { TangoError } from '../../common/tango-error.ts';
+import type { ClusterMembership } from '../cluster/clustered-log.ts';
+import type { StorePlace } from '../journal/caller-step.ts';
+import type { ClientTimes, LinkKind } from '../log/client-options.ts';
+import type { LaggingLog } from '../log/last-flush.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import type { LogOptions, OpenOptions } from '../options/open-options.ts';
+import type { TangoStats } from '../stats/tango-stats.ts';
+
+/**
+ * Backend is the owner's interface to the place where the log lives. It holds whatever the process has
+ * acquired there, such as the lock on a directory, from open() until close().
+ *
+ * The owner calls the methods in this order, each of them once:
+ *
+ *   opening   load ─▶ share ─▶ (actor threads start) ─▶ connect ─▶ start
+ *   closing   beginClose ─▶ (operations drain) ─▶ beforeThreadsStop ─▶ (actor threads stop) ─▶ close
+ *
+ * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the stored log
+ * as it was, so load(), share() and connect() must not modify it.
+ */
+export interface Backend {
+  /** The validated options. Sizes that the caller omitted are taken from the existing log, if there is one. */
+  readonly options: LogOptions;
+  readonly times: ClientTimes;
+  /** The signal that cancels the open, or undefined if the open can no longer be cancelled. */
+  readonly signal: AbortSignal | undefined;
+  /** The log's shared memory, allocated for `options`. */
+  readonly buffers: LogBuffers;
+  /** The owner's views on `buffers`. */
+  readonly memory: LogMemory;
+  /** Whether the log is certain to be empty. If it is not, the owner builds the sequencer from its entries. */
+  readonly startsEmpty: boolean;
+
+  /**
+   * Initializes the shared memory from the existing log. The first projection is installed, and no other
+   * thread has the memory yet. The backend must ensure that new threads get incarnations that no writer of an
+   * existing entry has had.
+   */
+  load(): Promise<void>;
+
+  /**
+   * Returns what other threads need to reach the backend.
+   *
+   * @param owner The incarnation of the owner's thread.
+   */
+  share(owner: number): SharedBackend;
+
+  /** Creates the owner's client. Attached threads get their clients from connectBackend(). */
+  connect(): Promise<BackendClient>;
+
+  /**
+   * Makes the log writable. This is the last step of opening: once it has resolved, open() succeeds.
+   *
+   * @param log The object that open() is about to return.
+   */
+  start(link: MailboxLink, log: LaggingLog): Promise<void>;
+
+  /**
+   * Returns the options from which migrate() derives the options of the log in etcd. They include `directory`
+   * if there is a store to mark as moved. Throws ERR_UNSUPPORTED if the log cannot be migrated.
+   */
+  migrationOptions(): OpenOptions;
+
+  /**
+   * Starts any last appends, which close() waits for like other operations. They must not make close() fail.
+   * The owner skips this call if the log has been migrated.
+   */
+  beginClose(views: Views): void;
+
+  /** Whether the backend could finish its writes if the threads stopped now. Polled while operations drain. */
+  isReadyToClose(): boolean;
+
+  /** Waits for the writes that attached threads have in progress. The log is already marked as closed. */
+  beforeThreadsStop(): Promise<void>;
+
+  /**
+   * Releases everything that the backend holds. The actor threads have stopped. If start() has resolved and
+   * an acknowledged change may be lost, close() must reject, AFTER it has released everything.
+   */
+  close(): Promise<void>;
+}
+
+/**
+ * BackendClient is one thread's interface to the backend. The owner and each attached thread have a client of
+ * their own. A client holds nothing that the owner needs, because its thread may exit at any instruction.
+ */
+export interface BackendClient {
+  /** How the thread's link appends and waits for durability. The hot paths use these options directly. */
+  readonly linkOptions: Pick<MailboxLinkOptions, 'gateway' | 'ownStep' | 'waitsForDisk'>;
+
+  /** Waits until every entry below the current tail is as durable as the backend can make it. */
+  flush(client: LogClient): Procedure<void>;
+
+  /** Returns the backend's part of `tango.stats()`. It only reads shared memory, and does not block. */
+  stats(): Pick<TangoStats, 'disk' | 'cluster'>;
+
+  /**
+   * Returns an upper bound for the thread incarnations that any process has used in this log. A backup stores
+   * the bound, so that threads that open the copy are not mistaken for earlier writers.
+   *
+   * @param writtenBy The highest incarnation among the writers of the entries copied so far.
+   */
+  incarnationsUsed(writtenBy: number): number;
+
+  /**
+   * Waits until the changes that an attached thread has acknowledged are durable. If they may never be, it
+   * resolves to an error, which the thread throws once it has detached. The owner does not call it.
+   */
+  beforeDetach(link: MailboxLink): Promise<TangoError | undefined>;
+}
+
+/** What the owner passes to other threads. Both parts must be structured-cloneable. */
+export interface SharedBackend {
+  readonly forBackendThread: BackendThreadData | undefined;
+  readonly forAttachedThreads: BackendHandle;
+}
+
+/** The start-up data of the backend thread. A replacement for a thread that has died gets the same data. */
+export type BackendThreadData =
+  | { readonly kind: 'disk'; readonly store: StorePlace }
+  | { readonly kind: 'etcd'; readonly cluster: ClusterMembership };
+
+/** The fields of a TangoHandle from which an attached thread creates its BackendClient. */
+export interface BackendHandle {
+  /** Where the log lives. */
+  readonly backend: 'memory' | 'disk' | 'etcd';
+  /** Whether a call waits, by default, until its result is on disk. */
+  readonly waitsForDisk?: boolean;
+  /** The store's file, if attached threads may write to it. Otherwise they leave all writes to the journal. */
+  readonly store?: StorePlace | undefined;
+}
+
+/** The thread for which a BackendClient is created. */
+export interface ClientThread {
+  readonly memory: LogMemory;
+  readonly link: LinkKind;
+}

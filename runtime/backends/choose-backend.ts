@@ -1,0 +1,49 @@
+/** Selects the backend: from the options in open(), and from the handle in attach(). */
+import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
+import { directoryOf, type OpenOptions } from '../options/open-options.ts';
+import type { Backend, BackendClient, BackendHandle, ClientThread } from './backend.ts';
+import { connectToDisk, openDisk, openDiskToMigrate } from './disk-backend.ts';
+import { connectToEtcd, openEtcd } from './etcd-backend.ts';
+import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
+
+/** Opens the log in `source`, migrates it, and resolves to the options that open it in etcd. */
+export type MigrateStore = (source: Backend, etcd: EtcdOptions) => Promise<OpenOptions>;
+
+/**
+ * Returns the backend that the options ask for. The caller must close it.
+ *
+ * @param migrateStore Called first if the options name both etcd and a store that has not been migrated yet.
+ */
+export async function openBackend(
+  options: OpenOptions,
+  migrateStore: MigrateStore,
+): Promise<Backend> {
+  const directory = directoryOf(options);
+  const { etcd, ...withoutEtcd } = options;
+  if (etcd === undefined) {
+    return directory === undefined ? new MemoryBackend(options) : openDisk(directory, options);
+  }
+  if (directory !== undefined) {
+    const { isStillIn } = await import('../cluster/migrate.ts');
+    if (isStillIn(directory, etcd)) {
+      const source = await openDiskToMigrate(directory, withoutEtcd);
+      return openEtcd(await migrateStore(source, etcd));
+    }
+  }
+  return openEtcd({ ...options, directory: undefined, durability: undefined });
+}
+
+/** Creates the client of an attached thread. */
+export async function connectBackend(
+  handle: BackendHandle,
+  thread: ClientThread,
+): Promise<BackendClient> {
+  switch (handle.backend) {
+    case 'memory':
+      return new MemoryBackendClient(thread.memory);
+    case 'disk':
+      return connectToDisk(thread, handle);
+    case 'etcd':
+      return connectToEtcd(thread.memory);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * The backend of a log in a directory that one process has locked. Threads append to shared memory first. The
+ * journal, on the backend thread, then writes the entries to the store's file and advances the durable mark.
+ * The file format and the journal are in runtime/journal/, which is loaded on demand.
+ */
+import { isMainThread } from 'node:worker_threads';
+import type { LogMemory } from '../../actors/log-memory.ts';
+import type { TangoError } from '../../common/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { Figure } from '../../shared-memory/journal-figures.ts';
+import { Pen } from '../../shared-memory/journal-lock.ts';
+import type { StorePlace } from '../journal/caller-step.ts';
+import type { KeptStore, Recovered } from '../journal/disk-store.ts';
+import { checkDurableEnd, flushBeforeLeaving, waitForWriteLock } from '../log/closing.ts';
+import { untilKept } from '../log/durable-results.ts';
+import { flushAtEnd, forgetEnd, type LaggingLog } from '../log/last-flush.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
+import { isJournalMissing } from '../log/membership.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import type { OpenOptions } from '../options/open-options.ts';
+import { diskStats, type TangoStats } from '../stats/tango-stats.ts';
+import type {
+  Backend,
+  BackendClient,
+  BackendHandle,
+  ClientThread,
+  SharedBackend,
+} from './backend.ts';
+import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
+import { prepareNextOpen } from './next-open.ts';
+import { ReadOnlyBackend } from './read-only-backend.ts';
+
+/** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */
+export async function openDisk(directory: string, given: OpenOptions): Promise<Backend> {
+  const { KeptStore } = await import('../journal/disk-store.ts');
+  const store = await KeptStore.open(directory, given);
+  return closeOnError(store, () => new DiskBackend(store, store.optionsFor(given)));
+}
+
+/**
+ * Like openDisk(), for a store that is opened only to be migrated to etcd. The log gets no journal, so the
+ * store stays unchanged if the migration fails.
+ */
+export async function openDiskToMigrate(directory: string, given: OpenOptions): Promise<Backend> {
+  const { KeptStore } = await import('../journal/disk-store.ts');
+  const store = await KeptStore.open(directory, given, true);
+  return closeOnError(store, () => new ReadOnlyBackend(store, store.optionsFor(given)));
+}
+
+async function closeOnError(store: KeptStore, create: () => Backend): Promise<Backend> {
+  try {
+    return create();
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+class DiskBackend extends MemoryBackend {
+  override readonly startsEmpty = false;
+  readonly #store: KeptStore;
+  #recovered: Recovered | undefined;
+  /** Set once start() has succeeded. */
+  #started: { readonly link: MailboxLink; readonly log: LaggingLog } | undefined;
+
+  constructor(store: KeptStore, given: OpenOptions) {
+    super(given);
+    this.#store = store;
+  }
+
+  override async load(): Promise<void> {
+    this.#recovered = await this.#store.fill(this.memory, this.options);
+  }
+
+  override share(owner: number): SharedBackend {
+    // BEFORE the journal's thread starts. The owner holds the file's write lock until start(), which keeps the
+    // journal from writing to the store while the open can still fail.
+    this.memory.journalPen.pass(Pen.JOURNAL, owner);
+    const { store, waitsForDisk } = this.#access();
+    return {
+      forBackendThread: { kind: 'disk', store },
+      // If the owner is a worker, attached threads may outlive it and its lock on the directory.
+      forAttachedThreads: {
+        backend: 'disk',
+        waitsForDisk,
+        store: isMainThread ? store : undefined,
+      },
+    };
+  }
+
+  override connect(): Promise<BackendClient> {
+    const thread = { memory: this.memory, link: this.options.link };
+    return connectToDisk(thread, this.#access(), this.#recovered);
+  }
+
+  override async start(link: MailboxLink, log: LaggingLog): Promise<void> {
+    await this.#store.startJournal(link);
+    flushAtEnd(log, () => this.memory.journalFigures[Figure.TOLD_EARLY] !== 0);
+    this.#started = { link, log };
+  }
+
+  override beginClose(views: Views): void {
+    prepareNextOpen(views);
+  }
+
+  /** If the journal's thread has died, its replacement has to write the end of the log. */
+  override isReadyToClose(): boolean {
+    return !isJournalMissing(this.memory);
+  }
+
+  override async beforeThreadsStop(): Promise<void> {
+    if (this.#started !== undefined) forgetEnd(this.#started.log);
+    await waitForWriteLock(this.memory);
+  }
+
+  override async close(): Promise<void> {
+    await this.#store.close();
+    if (this.#started !== undefined) checkDurableEnd(this.#started.link.client);
+  }
+
+  /** Returns where the store's file is, and whether calls wait for it by default. */
+  #access(): { readonly store: StorePlace; readonly waitsForDisk: boolean } {
+    const { directory, durability } = this.options;
+    const { file } = this.#store;
+    assert(directory !== undefined && file !== undefined, 'the store has been loaded');
+    return { store: { directory, file }, waitsForDisk: durability === 'commit' };
+  }
+}
+
+/** @param recovered The statistics of opening the store, which only the owner has. */
+export async function connectToDisk(
+  { memory, link }: ClientThread,
+  { store, waitsForDisk }: Omit<BackendHandle, 'backend'>,
+  recovered?: Recovered,
+): Promise<BackendClient> {
+  // On the direct link, a thread that waits for the disk writes the file itself if the journal is idle.
+  const ownStep =
+    store !== undefined && link === 'direct'
+      ? (await import('../journal/caller-step.ts')).callerSteps(store)
+      : undefined;
+  return new DiskBackendClient(memory, { waitsForDisk, ownStep }, recovered);
+}
+
+class DiskBackendClient extends MemoryBackendClient {
+  readonly #recovered: Recovered | undefined;
+
+  constructor(
+    memory: LogMemory,
+    linkOptions: BackendClient['linkOptions'],
+    recovered: Recovered | undefined,
+  ) {
+    super(memory, linkOptions);
+    this.#recovered = recovered;
+  }
+
+  override flush(client: LogClient): Procedure<void> {
+    return untilKept(client, client.tail(), false);
+  }
+
+  override stats(): Pick<TangoStats, 'disk' | 'cluster'> {
+    return { disk: diskStats(this.memory, this.#recovered), cluster: undefined };
+  }
+
+  override beforeDetach(link: MailboxLink): Promise<TangoError | undefined> {
+    return flushBeforeLeaving(link);
+  }
+}

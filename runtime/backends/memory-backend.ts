@@ -1,0 +1,96 @@
+/**
+ * The backend of a log that exists only in shared memory. It has nothing to load, flush or release. The other
+ * backends extend these classes, and override the steps in which they have work to do.
+ */
+import { type LogBuffers, LogMemory } from '../../actors/log-memory.ts';
+import type { TangoError } from '../../common/tango-error.ts';
+import { type ClientTimes, DEFAULT_TIMES } from '../log/client-options.ts';
+import type { LaggingLog } from '../log/last-flush.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import { allocateOrAdvise } from '../options/log-allocation.ts';
+import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
+import type { TangoStats } from '../stats/tango-stats.ts';
+import type { Backend, BackendClient, SharedBackend } from './backend.ts';
+
+export class MemoryBackend implements Backend {
+  readonly options: LogOptions;
+  readonly signal: AbortSignal | undefined;
+  readonly buffers: LogBuffers;
+  readonly memory: LogMemory;
+  readonly startsEmpty: boolean = true;
+  readonly #given: OpenOptions;
+
+  /** Throws ERR_INVALID_ARGUMENT, ERR_ABORTED or ERR_OUT_OF_MEMORY. */
+  constructor(
+    given: OpenOptions,
+    options = checkOpenOptions(given),
+    buffers = allocateOrAdvise(options),
+  ) {
+    this.#given = given;
+    this.options = options;
+    this.signal = given.signal;
+    this.buffers = buffers;
+    this.memory = new LogMemory(buffers);
+  }
+
+  get times(): ClientTimes {
+    const { holeFillMs, sessionTimeoutMs } = this.options;
+    return { ...DEFAULT_TIMES, holeFillMs, sessionTimeoutMs };
+  }
+
+  async load(): Promise<void> {}
+
+  share(_owner: number): SharedBackend {
+    return {
+      forBackendThread: undefined,
+      forAttachedThreads: { backend: 'memory', waitsForDisk: false },
+    };
+  }
+
+  async connect(): Promise<BackendClient> {
+    return new MemoryBackendClient(this.memory);
+  }
+
+  async start(_link: MailboxLink, _log: LaggingLog): Promise<void> {}
+
+  migrationOptions(): OpenOptions {
+    return this.#given;
+  }
+
+  beginClose(_views: Views): void {}
+
+  isReadyToClose(): boolean {
+    return true;
+  }
+
+  async beforeThreadsStop(): Promise<void> {}
+
+  async close(): Promise<void> {}
+}
+
+export class MemoryBackendClient implements BackendClient {
+  readonly linkOptions: BackendClient['linkOptions'];
+  protected readonly memory: LogMemory;
+
+  constructor(memory: LogMemory, linkOptions: BackendClient['linkOptions'] = {}) {
+    this.memory = memory;
+    this.linkOptions = linkOptions;
+  }
+
+  *flush(_client: LogClient): Procedure<void> {}
+
+  stats(): Pick<TangoStats, 'disk' | 'cluster'> {
+    return { disk: undefined, cluster: undefined };
+  }
+
+  incarnationsUsed(_writtenBy: number): number {
+    return this.memory.threads.numbered();
+  }
+
+  async beforeDetach(_link: MailboxLink): Promise<TangoError | undefined> {
+    return undefined;
+  }
+}
