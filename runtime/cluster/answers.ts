@@ -1,4 +1,4 @@
-/** How the gateway answers the threads of its process. */
+/** Sends the gateway's replies to the threads of its process. */
 import type { ActorContext } from '../../actors/actor.ts';
 import { Message, type RequestHead } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -7,10 +7,10 @@ import type { Position } from '../log/log-entry.ts';
 import { putError } from './error-words.ts';
 import { GATEWAY_FAILED } from './gateway-calls.ts';
 
-/** What the gateway remembers of a request until it is answered. */
+/** The fields of a request that the gateway retains until it replies. */
 export interface Asked extends RequestHead {
   readonly type: number;
-  /** The number that its thread gave the request; a repetition has the same. */
+  /** The sequence number that the sending thread gave the request. A retry has the same number. */
   readonly sequence: number;
 }
 

@@ -1,9 +1,10 @@
 /**
- * What the threads of this process append, on its way to the cluster:
+ * Collects the entries that the threads of this process append, and sends them to the cluster in batches.
  *
- *   request ──▶ waits ──▶ a batch of many ──▶ cluster ──▶ the log of this process ──▶ answer
+ *   request ──▶ queue ──▶ batch ──▶ cluster ──▶ this process's copy of the log ──▶ reply
  *
- * Several batches are under way at once, but never two with entries of one thread: those keep their order.
+ * Several batches can be in flight at once, but at most one of them contains entries of a given thread.
+ * That preserves the order of each thread's entries.
  */
 import { clientThreadOf } from '../../actors/actor-ids.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
@@ -19,17 +20,20 @@ import type { ClusterLog, OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
 import { APPEND_WORDS, PAYLOAD_GONE } from './gateway-calls.ts';
 
-/** Each takes as long as the cluster's disks. */
+/** The maximum number of batches in flight. Each batch has to wait for the cluster's disks. */
 const BATCHES_MAX = 8;
-/** Of the log's memory. With more under way, no process could play the checkpoint that makes room. */
+/**
+ * The maximum size of a batch, as a fraction of the log's size. With more data in flight, the log could
+ * fill up before any process had played the checkpoint that frees space.
+ */
 const BATCH_PART = 1 / 256;
 const SEQUENCES = 2 ** 21;
-/** The cluster's own answer, which says more, comes before an entry is given up. */
+/** An entry times out this much later than the call to the cluster, whose error is more informative. */
 const ANSWER_MS = 100;
 
 interface Waiting {
   readonly entry: ClusterEntry;
-  /** The latest request for it: a thread that waits for long asks again. */
+  /** The latest request for the entry. A thread repeats its request if the reply takes long. */
   asked: Asked;
   readonly sinceMs: number;
 }
@@ -45,25 +49,28 @@ export class BatchSender {
   readonly #answers: Answers;
   readonly #answered: () => void;
   #waiting: Waiting[] = [];
-  /** All that is not answered, by writer and sequence number. */
+  /** All entries that have no reply yet, by keyOf(writer, sequence). */
   readonly #open = new Map<number, Waiting>();
   readonly #endsByWriter = new Map<number, LastEnds>();
-  /** On their way to the cluster, with their writers. */
+  /** The batches in flight, each with the writers of its entries. */
   readonly #underWay = new Map<Batch, ReadonlySet<number>>();
   readonly #busyWriters = new Set<number>();
   #log: BatchLog | undefined;
   #failure: { readonly error: unknown } | undefined;
-  /** The cluster has refused larger batches. */
+  /**
+   * An additional limit on the size of a batch. It is lowered when the cluster rejects a batch as too
+   * large.
+   */
   #bytesMax = Number.POSITIVE_INFINITY;
 
-  /** `answered` is called when there are answers that no turn has sent. */
+  /** @param answered Called when replies are waiting to be flushed outside the actor's own step. */
   constructor(client: LogClient, answers: Answers, answered: () => void) {
     this.#client = client;
     this.#answers = answers;
     this.#answered = answered;
   }
 
-  /** Nothing is on its way to the cluster: what comes next need not wait for more. */
+  /** True if no batch is in flight. The next entry is then sent at once instead of waiting for more. */
   get isIdle(): boolean {
     return this.#underWay.size === 0;
   }
@@ -79,7 +86,10 @@ export class BatchSender {
     this.#waiting = [];
   }
 
-  /** Since when the oldest request waits that may not be in the cluster yet; Infinity: there is none. */
+  /**
+   * Returns the arrival time of the oldest request that may not be in the cluster yet, or Infinity if there
+   * is no such request.
+   */
   openSinceMs(): number {
     const oldest = [...this.#underWay.keys()].map(([first]) => first);
     const [first] = this.#open.values();
@@ -87,7 +97,10 @@ export class BatchSender {
     return Math.min(...oldest.map(({ sinceMs }) => sinceMs));
   }
 
-  /** Ends what has waited for too long: for the cluster, for an entry of the same thread, or to begin. */
+  /**
+   * Fails the entries that have waited too long: for the cluster's response, for an earlier entry of the
+   * same thread, or for the gateway to start.
+   */
   giveUp(): void {
     const { context, times } = this.#client;
     const endMs = context.now() - (times.clusterMs ?? times.operationMs) - ANSWER_MS;
@@ -99,12 +112,19 @@ export class BatchSender {
     if (late.length === 0) return;
     const unsent = new Set(this.#waiting.filter(({ sinceMs }) => sinceMs <= endMs));
     this.#waiting = this.#waiting.filter((one) => !unsent.has(one));
-    this.#fail([...unsent], new TangoError('ERR_TIMEOUT', 'etcd was not there in time'));
-    const text = 'etcd has not answered in time, and may have done it, or still do';
+    this.#fail(
+      [...unsent],
+      new TangoError(
+        'ERR_TIMEOUT',
+        'the change could not be sent to etcd in time, and was not made',
+      ),
+    );
+    const text =
+      'etcd did not respond in time; the change may have been made, or may still be made';
     this.#fail(late, this.#told(new TangoError('ERR_TIMEOUT', text)));
   }
 
-  /** Takes the request of a thread. The batches that go are made by send(). */
+  /** Queues a thread's append request, unless it is a retry. Call send() to form and send the batches. */
   take(message: Message): void {
     const asked = askedBy(message);
     const key = keyOf(asked.tenant, asked.sequence);
@@ -134,7 +154,7 @@ export class BatchSender {
     }
   }
 
-  /** The batch has its place in the cluster: the next one of its writers may go. */
+  /** Records that the batch is no longer in flight, so that the next entries of its writers can be sent. */
   landed(batch: OwnBatch): void {
     const writers = this.#underWay.get(batch as Batch);
     if (writers === undefined) return;
@@ -143,12 +163,16 @@ export class BatchSender {
     this.send();
   }
 
-  /** The batch is in the log of this process, from `position` on. */
+  /** Acknowledges the batch's entries. They are in this process's copy of the log, starting at `position`. */
   arrived(batch: OwnBatch, position: Position): void {
     for (const [i, one] of (batch as Batch).entries()) this.#end(one, position + i);
   }
 
-  /** In one flight with the looks at its thread: once that has gone, another may use the memory. */
+  /**
+   * Copies the entry out of the sending thread's staging memory. Returns 'dead' if the thread has exited,
+   * or undefined if the storage unit has been replaced. The copy and the checks happen in one flight,
+   * because the memory can be reused once the thread has exited.
+   */
   #entryOf(message: Message, sequence: number): ClusterEntry | 'dead' | undefined {
     const { from, tenant, position, value, extra, extraCount } = message;
     const client = this.#client;
@@ -162,7 +186,7 @@ export class BatchSender {
       client.memory.unit(unit).extendViews();
       const { bytes, chunks } = client.memory.unit(unit);
       const payload = bytes.slice(start, start + position);
-      // AFTER the copy: until then it was the thread's.
+      // AFTER the copy: if the thread still leases the chunk, it leased the chunk throughout the copy.
       if (!chunks.isLeasedBy(chunks.chunkOf(start), tenant)) return 'dead';
       const streams = Array.from(extra.subarray(0, streamCount));
       return { kind: kind as EntryKind, writer: tenant, sequence, streams, payload };
@@ -171,7 +195,10 @@ export class BatchSender {
     }
   }
 
-  /** The first that wait, and whose writers have nothing under way; of one entry, if that is too large. */
+  /**
+   * Removes the next batch from the queue: the oldest entries whose writers have nothing in flight, up to
+   * `bytesMax`. An entry that exceeds `bytesMax` by itself forms a batch of its own.
+   */
   #next(bytesMax: number): Batch {
     const batch: Waiting[] = [];
     const left: Waiting[] = [];
@@ -195,19 +222,22 @@ export class BatchSender {
     for (const writer of writers) this.#busyWriters.add(writer);
     this.#underWay.set(batch, writers);
     const bytes = encodeEntries(batch.map(({ entry }) => entry));
-    // Answered by arrived() once this process has it in its log.
+    // On success, arrived() sends the replies once the batch is in this process's copy of the log.
     log.append(batch.length, bytes, batch).catch((error: unknown) => {
       const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
       if (isTooLarge && batch.length > 1) {
         this.#bytesMax = Math.min(this.#bytesMax, bytes.length / 2);
-        // Their writers have nothing under way that would come first.
+        // Requeueing at the front preserves the order, because these writers have no other batch in flight.
         this.#waiting.unshift(...batch);
       } else this.#fail(batch, this.#told(error));
       this.landed(batch);
     });
   }
 
-  /** What may be in the log, or still come, has a position: it cannot be below the tail. */
+  /**
+   * Adds a position to a timeout error. The entry may be in the log or may still arrive, but not below the
+   * current tail.
+   */
   #told(error: unknown): unknown {
     if (!(error instanceof TangoError) || error.code !== 'ERR_TIMEOUT') return error;
     const { code, message, cause } = error;
@@ -221,7 +251,7 @@ export class BatchSender {
 
   #end({ entry, asked }: Waiting, end: End): void {
     const { writer, sequence } = entry;
-    // It may have been given up before.
+    // The entry may have timed out earlier.
     if (!this.#open.delete(keyOf(writer, sequence))) return;
     this.#answer(asked, end);
     this.#endsOf(writer).add(sequence, end);
@@ -246,9 +276,11 @@ export class BatchSender {
 }
 
 /**
- * What one thread was told last. A thread that waits for long asks again, and the answer may be on its way
- * when that is read: the entry must not be appended twice. Messages keep their order, so all that was
- * answered since was under way when the thread asked: at most PROCEDURES_MAX appends.
+ * The most recent results of one thread's appends. A thread repeats a request if the reply takes long, and
+ * the retry may cross the reply. The stored result keeps the entry from being appended twice.
+ *
+ * Messages are delivered in order, so every append that was answered since the thread sent its retry was in
+ * flight at that time. It is therefore enough to retain PROCEDURES_MAX results.
  */
 class LastEnds {
   #latest = new Map<number, End>();
@@ -262,7 +294,7 @@ class LastEnds {
     this.#latest.set(sequence, end);
   }
 
-  /** It is the latest from now on: the thread may have asked once more. */
+  /** Returns the stored result, and marks it as recent, because the thread may have sent another retry. */
   find(sequence: number): End | undefined {
     const end = this.#latest.get(sequence) ?? this.#earlier.get(sequence);
     if (end !== undefined) this.add(sequence, end);
@@ -270,7 +302,10 @@ class LastEnds {
   }
 }
 
-/** Of an append that is under way, or was until just now: a thread has far fewer of these at a time. */
+/**
+ * Returns the key of an append that is in flight or has just finished. The sequence number wraps, which is
+ * safe because a thread has far fewer than SEQUENCES appends in flight.
+ */
 function keyOf(writer: number, sequence: number): number {
   return writer * SEQUENCES + (sequence % SEQUENCES);
 }

@@ -1,76 +1,115 @@
-/** The log that processes share, as a gateway sees it: batches in one order; positions count entries. */
+/**
+ * The interface between a gateway and the log that processes share. The shared log is a totally ordered
+ * sequence of batches. Positions count entries, not batches. etcd/ has the real implementation, and
+ * testing/ has one in memory.
+ */
 import type { Position } from '../log/log-entry.ts';
 
-/** Set by the process that came first. Only `logBytes` can change later, and only upwards. */
+/**
+ * The sizes of the log, set by the process that created it. Only `logBytes` can change, and it only grows.
+ */
 export interface ClusterShape {
   readonly entryBytesMax: number;
-  /** The limit; Infinity: there is none. */
+  /** The size limit, or Infinity if there is none. */
   readonly logBytes: number;
   readonly backpointers: number;
-  /** Each chain of storage units has `logBytes`: what fits one process has to fit all; default: 1. */
+  /**
+   * The number of chains of storage units, each of which holds `logBytes`. It is shared because whatever
+   * fits into one process has to fit into all of them. Defaults to 1.
+   */
   readonly chains?: number;
-  /** Of a log that was moved here: so many numbers of processes were used before. */
+  /** For a migrated log, how many process numbers had been used before the migration. */
   readonly processesBefore?: number;
 }
 
-/** What a process insists on. */
+/** The sizes that a process has specified explicitly, and that must be compatible with the log's sizes. */
 export type GivenSizes = {
   readonly [K in 'entryBytesMax' | 'logBytes' | 'backpointers' | 'chains']?: number | undefined;
 };
 
-/** What happens in the log, in order, each once. None of these may throw. */
+/** Receives the events of the log, in order and each exactly once. No method may throw. */
 export interface ClusterListener {
-  /** The batch begins at `position`, and its bytes never change. `own`: as given to append() here. */
+  /**
+   * Delivers the batch that starts at `position`. Its bytes never change.
+   *
+   * @param own The value that was passed to append(), if this process appended the batch.
+   */
   batch(position: Position, entries: number, bytes: Uint8Array, own: OwnBatch | undefined): void;
-  /** Resolves once the listener can take more. Only batches that were there before wait for it. */
+  /**
+   * Resolves once the listener can accept more batches. Only catching up waits for it; new batches do not.
+   */
   ready?(): Promise<void>;
-  /** Everything below `position`, which has been seen, is forgotten. */
+  /** Reports that everything below `position` has been trimmed. The listener has already received it. */
   trimmed(position: Position): void;
-  /** The next batch is at `position`; what was below is trimmed unseen. A new listener stands at 0. */
+  /**
+   * Reports that the next batch starts at `position`, because the batches before it were trimmed before the
+   * listener received them. A new listener starts at position 0.
+   */
   passed(position: Position): void;
   /**
-   * The numbers of the processes that live, this one too, with what each has said last: '' if it has not said
-   * anything in its present life. Called before the first batch, and on each change, before any batch of
-   * another process that came after it.
+   * Reports the numbers of the live processes, including this one. Each number maps to the text that the
+   * process last passed to say(), or to '' if it has published nothing under its current lease. Called
+   * before the first batch and after each change, before any later batch of another process.
    */
   processes(alive: ReadonlyMap<number, string>): void;
-  /** A process has raised the log's `logBytes`, possibly before this one joined. May repeat a value. */
+  /**
+   * Reports that a process has raised `logBytes`, possibly before this process joined. May repeat a value.
+   */
   limitRaised(logBytes: number): void;
-  /** No process takes this one for dead until `untilMs` of monotonicMs(). Told again and again. */
+  /**
+   * Reports that no process will consider this one dead before `untilMs`, on the monotonicMs() clock.
+   * Called at each renewal of the lease.
+   */
   livesUntil(untilMs: number): void;
   /**
-   * The process's lease had ended while it lived: others have taken it for dead, and given away what its
-   * threads held. Called BEFORE it lives again, under the same number, and after everything that it had
-   * appended until then was told. The rest of it has been rejected, and never comes.
+   * Reports that the lease expired while this process was still running. The other processes consider it
+   * dead, and have released what its threads held. Called BEFORE the process rejoins under the same number,
+   * and after all of its successful appends have been delivered. Its other appends have been rejected, and
+   * never arrive.
    */
   lapsed(): void;
-  /** The log cannot go on: sealed, replaced, or its prefix deleted. Nothing follows. */
+  /**
+   * Reports that the log cannot continue: it was sealed or replaced, or its prefix was deleted. This is the
+   * last call.
+   */
   ended(error: Error): void;
 }
 
-/** Chosen by the caller of append(); comes back with the batch. */
+/** A value that the caller of append() chooses in order to recognize the batch when it is delivered. */
 export type OwnBatch = object;
 
 export interface ClusterLog {
-  /** The number of this process, from joinCluster(): 1 … 32,767; no two that live have the same. */
+  /** The number of this process, from joinCluster(). It is in 1 … 32,767, and unique among live processes. */
   readonly process: number;
   readonly shape: ClusterShape;
-  /** Tells all that is not trimmed, but for batches that end at or below `from`. Once. Resolves as sync(). */
+  /**
+   * Starts delivering all untrimmed batches to the listener, except those that end at or below `from`. May
+   * be called only once. Resolves like sync().
+   */
   follow(listener: ClusterListener, from?: Position): Promise<Position>;
   /**
-   * Appends `entries` entries at once, exactly once. `bytes`: at most `batchBytesMax`; never changed from
-   * then on. Any number may be under way; those of one process keep no order among themselves. Resolves
-   * after the listener was told. Rejects with a TangoError. If its code is ERR_TIMEOUT, the batch may be in
-   * the log, and may still come, with `own`; with any other code it is not, and never will be.
+   * Appends a batch of `entries` entries, atomically and exactly once. `bytes` must be at most
+   * `batchBytesMax` long, and must not be modified afterwards. Any number of appends may be in flight, and
+   * they may take effect in any order. Resolves to the batch's position after the listener has received the
+   * batch.
+   *
+   * Rejects with a TangoError. If the code is ERR_TIMEOUT, the batch may be in the log, and may still be
+   * delivered with `own`. With any other code the batch is not in the log, and never will be.
    */
   append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position>;
   readonly batchBytesMax: number;
-  /** One past the last entry whose append() had resolved anywhere; the listener has all below it. */
+  /**
+   * Resolves to a position above every entry whose append() had resolved, in any process, before the call.
+   * By then the listener has received everything below that position.
+   */
   sync(): Promise<Position>;
-  /** Replaces what this process has told the others: see processes(). It may be told although it rejects. */
+  /**
+   * Publishes a text for this process, replacing the previous one: see ClusterListener.processes(). The
+   * text may be published even if the call rejects.
+   */
   say(text: string): Promise<void>;
-  /** Forgets everything below `position` for all processes, as far as whole batches allow. */
+  /** Trims the log below `position` for all processes. Only whole batches are trimmed. */
   trim(position: Position): Promise<void>;
-  /** Ends the process's life in the log at once. Appends under way are waited for, up to a second. */
+  /** Leaves the log without waiting for the lease to expire. Waits up to a second for appends in flight. */
   close(): Promise<void>;
 }

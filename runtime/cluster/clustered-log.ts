@@ -1,4 +1,4 @@
-/** The owner's side of a log that follows a cluster's: joins the cluster, and takes the sizes of all. */
+/** Joins a cluster's log on behalf of the owner, and adopts the sizes that all processes share. */
 import { isDeepStrictEqual } from 'node:util';
 import type { LogBuffers } from '../../actors/log-memory.ts';
 import { invalid } from '../../common/arguments.ts';
@@ -10,10 +10,10 @@ import { type ClusterOptions, joinCluster } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
 import type { ShapeCheck } from './etcd/prefix.ts';
 
-/** Structured-cloneable: what the gateway's thread needs to speak for this process. */
+/** What the gateway's thread needs to act for this process. Structured-cloneable. */
 export interface ClusterMembership extends ClusterOptions {
   readonly process: number;
-  /** The log has no limit, and this process applies its own `logBytes`. */
+  /** True if the shared log has no limit, and this process applies its own `logBytes`. */
   readonly hasOwnLimit?: boolean;
 }
 
@@ -28,18 +28,18 @@ export interface JoinedLog {
 }
 
 const SESSION_MS_MIN = 1000;
-/** It has to fit a request of etcd with what belongs to it. */
+/** An entry and its metadata must fit into one etcd request. */
 const ENTRY_BYTES_MAX = 1.4 * 1024 * 1024;
 
-/** Throws what is wrong with the options, or not possible in a cluster. */
+/** Throws if the options are invalid, or are not supported in a cluster. */
 export function checkClustered(options: OpenOptions): void {
   checkEtcdOptions(checkUsual(options).etcd);
 }
 
 /**
- * The result is what openWith() needs. Options, memory and the signal are checked BEFORE the log is created,
- * upgraded or given a higher limit, so that a refusal leaves etcd as it was. After such a change the signal
- * no longer counts.
+ * Joins the log, and allocates this process's memory for it. The options, the allocation and the signal are
+ * checked BEFORE the log is created, upgraded or given a higher limit, so that a failure leaves etcd
+ * unchanged. After such a change the signal is ignored.
  */
 export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
   const { etcd, sessionTimeoutMs, ...usual } = checkUsual(options);
@@ -56,7 +56,7 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
     const logBytes = Math.min(limit, usual.logBytes);
     const sizes = { logBytes, entryBytesMax, backpointers, storageUnits: chains * replicas };
     const checked = checkOpenOptions({ ...options, ...sizes, signal });
-    // It is called again if another process was faster.
+    // This callback runs again if another process changed the log first. The memory is reused if it fits.
     if (!isDeepStrictEqual(prepared?.sizes, sizes)) {
       prepared = { sizes, buffers: allocateOrAdvise(checked) };
     }
@@ -72,7 +72,10 @@ export async function joinLog(options: OpenOptions): Promise<JoinedLog> {
   };
 }
 
-/** All but what is in `etcd`: the code that calls etcd checks that, and reads its certificates. */
+/**
+ * Validates all options except the contents of `etcd`. The etcd client validates those, and reads the
+ * certificate files.
+ */
 function checkUsual(options: OpenOptions): LogOptions & { readonly etcd: EtcdOptions } {
   const { etcd, ...others } = checkOpenOptions(options);
   const { sessionTimeoutMs, entryBytesMax } = others;

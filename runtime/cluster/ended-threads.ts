@@ -1,8 +1,9 @@
 /**
- * Tells all processes which threads of this one have ended, and which have lost their session because they
- * stood still. The gateway notices both by itself. Only then do the others free what those threads held.
+ * Publishes which threads of this process have exited, and which have lost their session because they
+ * stalled. The gateway detects both. Other processes release what such a thread held only after it has been
+ * published.
  *
- *   session ends in the view table ──▶ what its thread had sent is in the log ──▶ all processes are told
+ *   the session ends in the view table ──▶ the thread's last entries reach the log ──▶ publish
  */
 import { TangoError } from '../../common/tango-error.ts';
 import type { Survivors } from '../../shared-memory/process-table.ts';
@@ -10,7 +11,7 @@ import { type Stalls, sessionLookMs, sessionStalls } from '../../shared-memory/s
 import type { LogClient } from '../log/log-client.ts';
 import type { ClusterLog } from './cluster-log.ts';
 
-/** After the cluster has refused it. */
+/** The delay before a retry after the cluster has rejected an update. */
 const AGAIN_MS = 1000;
 
 export class EndedThreads {
@@ -22,7 +23,10 @@ export class EndedThreads {
   #isTelling = false;
   #quietUntilMs = 0;
 
-  /** `openSinceMs`: since when what threads have sent waits to be in the log; Infinity: nothing does. */
+  /**
+   * @param openSinceMs Returns the arrival time of the oldest entry that is not in the log yet, or Infinity
+   *   if there is no such entry.
+   */
   constructor(client: LogClient, openSinceMs: () => number) {
     this.#client = client;
     this.#openSinceMs = openSinceMs;
@@ -33,7 +37,7 @@ export class EndedThreads {
     return sessionLookMs(this.#client.times.sessionTimeoutMs);
   }
 
-  /** All processes, this one too, have heard `text` from this one. */
+  /** Records that `text` is the value that all processes currently see for this process. */
   heard(text: string): void {
     this.#known = text;
     if (this.#toTell?.text === text) this.#toTell = undefined;
@@ -41,7 +45,7 @@ export class EndedThreads {
 
   look(log: ClusterLog): void {
     const { memory, context } = this.#client;
-    // No thread has ever held anything.
+    // No thread has ever had a session, so there is nothing to release.
     if (memory.views.users() === 0) return;
     this.#endStalled();
     if (this.#isTelling || context.now() < this.#quietUntilMs) return;
@@ -51,7 +55,8 @@ export class EndedThreads {
       if (text !== this.#known) this.#toTell = { text, ms: context.now() };
       return;
     }
-    // What its threads had sent was taken within a look. That may still be on its way to the cluster.
+    // The gateway received the last entries of those threads within one polling interval. Wait until these
+    // entries have reached the cluster.
     if (this.#openSinceMs() <= found.ms + this.lookMs) return;
     this.#toTell = undefined;
     void this.#tell(log, found.text);
@@ -70,12 +75,13 @@ export class EndedThreads {
 
   #survivors(): Survivors {
     const { threads, views } = this.#client.memory;
-    // FIRST: indexes are given out by one thread, in order. So every thread below has had its index by now.
+    // Read this FIRST. One thread assigns the indexes, in order, so every incarnation up to `upTo` already
+    // has its index.
     const upTo = views.users();
     const living: [number, number][] = [];
     for (let thread = 0; thread < threads.count; thread++) {
       const session = views.session(thread);
-      // AFTER the session: it is that of this thread, or of one before.
+      // AFTER reading the session, which therefore belongs to this incarnation or to an earlier one.
       const incarnation = threads.tenant(thread);
       if (incarnation > 0 && incarnation <= upTo) living.push([incarnation, session]);
     }

@@ -1,6 +1,7 @@
 /**
- * Entries as they are in the cluster, one after the other: what every process puts into its own log. A format
- * that stays (README.md). Little-endian, without padding:
+ * The encoding of a batch in the cluster: a sequence of entries, which every process places in its own copy
+ * of the log. This is a stored format and must not change (see README.md). Each entry is little-endian,
+ * without padding:
  *
  *    0 +---------------------------------------------------------------+
  *      | payload bytes (32 bit) · streams (16 bit) · kind (8 bit) · 0  |
@@ -48,13 +49,16 @@ export function encodeEntries(entries: readonly ClusterEntry[]): Uint8Array {
   return bytes;
 }
 
-/** The entries of a batch; their payloads are parts of `bytes`. Throws a RangeError for other bytes. */
+/**
+ * Yields the entries of a batch. Their payloads are views on `bytes`. Throws a RangeError if the batch is
+ * truncated.
+ */
 export function* decodeEntries(bytes: Uint8Array): Generator<ClusterEntry, void> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   for (let at = 0; at < bytes.length; ) {
     const payloadBytes = view.getUint32(at, true);
     const streamCount = view.getUint16(at + 4, true);
-    // With the reserved byte: a flag in it makes the kind an unknown one.
+    // This includes the reserved byte, so that a flag from a later format results in an unknown kind.
     const kind = view.getUint16(at + 6, true) as EntryKind;
     const writer = view.getUint32(at + 8, true);
     const sequence = view.getFloat64(at + 12, true);
@@ -64,19 +68,22 @@ export function* decodeEntries(bytes: Uint8Array): Generator<ClusterEntry, void>
     }
     const start = at + clusterEntryBytes(0, streamCount);
     at = start + payloadBytes;
-    if (at > bytes.length) throw new RangeError('the batch ends within an entry');
+    if (at > bytes.length) throw new RangeError('the batch ends in the middle of an entry');
     yield { kind, writer, sequence, streams, payload: bytes.subarray(start, at) };
   }
 }
 
-/** Trims one position in every process that gets to this entry, also in those that join later. */
+/**
+ * Returns the payload of a system entry that trims one position. Every process applies the trim when it
+ * reaches the entry, including processes that join later.
+ */
 export function trimEntryOf(position: Position): Uint8Array {
   const payload = new Uint8Array(TRIM_BYTES);
   new DataView(payload.buffer).setFloat64(0, position, true);
   return payload;
 }
 
-/** The position that the entry trims; undefined for any other entry. */
+/** Returns the position that the entry trims, or undefined if it is not a trim entry. */
 export function trimmedBy({ kind, payload }: ClusterEntry): Position | undefined {
   if (kind !== EntryKind.SYSTEM || payload.length !== TRIM_BYTES) return undefined;
   return new DataView(payload.buffer, payload.byteOffset, TRIM_BYTES).getFloat64(0, true);

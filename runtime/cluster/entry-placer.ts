@@ -1,12 +1,12 @@
 /**
- * Puts entries into this process's log at the cluster's positions. Only the gateway appends to it, one entry
- * after the other, and first the entry, then the position: so there is never a hole, and nothing becomes
- * junk.
+ * Writes entries into this process's copy of the log, at the positions that the cluster has assigned. Only
+ * the gateway appends to the copy. It places one entry at a time, and writes the entry BEFORE it advances
+ * the tail, so the copy never has holes or junk.
  *
- *   stream headers for the tail ──▶ head ──▶ … ──▶ last replica ──▶ the tail moves on
+ *   get the stream headers for the tail ──▶ write the head ──▶ … ──▶ last replica ──▶ advance the tail
  *
- * If the thread dies on the way, its successor begins with the same entry. If a new sequencer is built
- * meanwhile, it finds what the head has, and counts it.
+ * If the gateway's thread dies partway, its successor starts again with the same entry. If a new sequencer
+ * is built in the meantime, it finds the entry on the head of the chain, and counts it.
  */
 import { MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -33,7 +33,12 @@ export class EntryPlacer {
     this.#makeRoom = makeRoom;
   }
 
-  /** `position`: the log's tail, or below it: then the entry is there. Ends when every thread can read it. */
+  /**
+   * Places the entry, and returns once every thread can read it.
+   *
+   * @param position The log's tail. If it is below the tail, the entry is already there and nothing
+   *   happens.
+   */
   *place(position: Position, entry: ClusterEntry): Procedure<void> {
     const patience = new Patience(this.#client);
     while (this.#client.tail() <= position) {
@@ -49,12 +54,16 @@ export class EntryPlacer {
     }
   }
 
-  /** On every replica. False: the sequencer does not serve, or there is a new projection. ERR_LOG_FULL. */
+  /**
+   * Writes the entry to every replica. Returns false if the sequencer is unavailable or the projection has
+   * changed. Throws ERR_LOG_FULL.
+   */
   *#write(position: Position, entry: ClusterEntry): Procedure<boolean> {
     const headers = yield* this.#headers(entry.streams);
     if (headers === undefined) return false;
     const { lanes, paced } = this.#client;
-    // When paced, each access is an event of its own.
+    // The simulator's paced mode skips the fast path, because each memory access has to be a separate
+    // event.
     if (!paced && lanes.place(position, entry, headers)) return true;
     const chain = new Chain(this.#client, position);
     const place = this.#client.staging(chain.units[0]);
@@ -63,16 +72,16 @@ export class EntryPlacer {
       const head = yield* chain.ask(0, MessageType.UNIT_WRITE, offset >>> REFERENCE_SHIFT);
       if (head === undefined) return false;
       if (head === SlotOutcome.FULL) throw fullError(position);
-      // It may have been written by a gateway that has died since: the same entry.
+      // A previous gateway may have written the head before it died. In that case it wrote the same entry.
       yield* completePosition(this.#client, position);
-      // The head may have left, and have been alone with it.
+      // The head may have been removed from the chain while it had the only copy of the entry.
       return new Look(this.#client).at(position) === 'entry';
     } finally {
       place.settle(offset);
     }
   }
 
-  /** Those that an entry at the tail gets; undefined: the sequencer does not serve now. */
+  /** Returns the stream headers for an entry at the tail, or undefined if the sequencer is unavailable. */
   *#headers(streams: readonly number[]): Procedure<Int32Array | undefined> {
     if (streams.length === 0) return NO_HEADERS;
     const parts: Int32Array[] = [];
@@ -86,7 +95,7 @@ export class EntryPlacer {
     return headers;
   }
 
-  /** In the memory of the head; returns the offset. */
+  /** Stages the entry in the memory of the chain's head, and returns its offset. */
   #stage(
     { units: [head], position, address, epoch }: Chain,
     { kind, writer, sequence, streams, payload }: ClusterEntry,
@@ -116,12 +125,12 @@ export class EntryPlacer {
     return offset;
   }
 
-  /** Moves the tail beyond the entry. False: the sequencer does not serve now. */
+  /** Advances the tail past the entry. Returns false if the sequencer is unavailable. */
   *#grant(position: Position, streams: readonly number[]): Procedure<boolean> {
     const answer = yield* this.#ask(MessageType.SEQUENCER_NEXT, streams);
     if (answer.outcome === SlotOutcome.FULL) throw fullError(position);
     if (answer.outcome !== SlotOutcome.OK) return false;
-    assert(answer.position === position, 'only the gateway moves the tail');
+    assert(answer.position === position, 'only the gateway advances the tail');
     return true;
   }
 
@@ -132,5 +141,5 @@ export class EntryPlacer {
 }
 
 function fullError(position: Position): TangoError {
-  return new TangoError('ERR_LOG_FULL', `no room for an entry: position=${position}`, { position });
+  return new TangoError('ERR_LOG_FULL', `the log is full: position=${position}`, { position });
 }

@@ -1,4 +1,4 @@
-/** An error in the words of a message, with what it says of its cause. */
+/** Encodes an error, with the code and message of its cause, as JSON in the extra words of a message. */
 import { EXTRA_WORDS_MAX } from '../../actors/message.ts';
 import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 
@@ -8,7 +8,9 @@ interface Words extends Omit<PlainTangoError, 'cause'> {
   readonly cause?: { readonly code?: string | undefined; readonly message: string } | undefined;
 }
 
-/** Puts the error into `extra`; returns how many words it takes. What is too long is cut. */
+/**
+ * Writes the error into `extra`, and returns the number of words used. Long messages are truncated to fit.
+ */
 export function putError(error: unknown, extra: Int32Array): number {
   const { code, message, position, cause } = TangoError.from(error);
   let bytes: Uint8Array;

@@ -1,4 +1,7 @@
-/** What a thread asks of its gateway. A payload waits in a unit's memory, and is never published there. */
+/**
+ * The requests that a thread sends to its process's gateway. To append, the thread stages the payload in a
+ * storage unit's memory, and the gateway copies it from there. The staged payload is never published.
+ */
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
@@ -16,17 +19,20 @@ import type { Completion } from '../log/settled.ts';
 import { trimEntryOf } from './entry-batch.ts';
 import { errorIn } from './error-words.ts';
 
-/** Outcome of any GATEWAY request: the error is in `extra` of the answer. */
+/** Outcome of any GATEWAY request: it failed, and the error is in the reply's `extra`. */
 export const GATEWAY_FAILED = 48;
 /** Outcome of GATEWAY_APPEND: the storage unit was replaced before the gateway had copied the payload. */
 export const PAYLOAD_GONE = 49;
-/** Outcome of GATEWAY_TRIM and GATEWAY_SYNC: the gateway has only just come, and is not there yet. */
+/** Outcome of GATEWAY_TRIM and GATEWAY_SYNC: the gateway is still starting, and the caller should retry. */
 export const GATEWAY_BEGINS = 50;
 
-/** Words after the streams in `extra` of GATEWAY_APPEND: kind, unit, and those of every request. */
+/**
+ * The number of words that follow the streams in `extra` of GATEWAY_APPEND: the entry's kind, the unit, and
+ * the three words that ask() adds to every request.
+ */
 export const APPEND_WORDS = 5;
 
-/** The gateway's thread has died: its successor needs some time. */
+/** The retry interval while the gateway's thread is being replaced. */
 const SUCCESSOR_MS = 5;
 const BEGINS_MS = 20;
 
@@ -55,7 +61,7 @@ function append(
 ): void {
   const staged = stage(client, payload);
   if (staged === undefined) {
-    const text = 'the log has no room for the entry: trim';
+    const text = 'the log has no free space for the entry; trim the log';
     return completion.failed(new TangoError('ERR_LOG_FULL', text));
   }
   const extra = [...Array.from(streams), kind, staged.unit];
@@ -81,14 +87,17 @@ function append(
 
 interface Request {
   readonly type: MessageType;
-  /** A request that is repeated has the same. */
+  /** Identifies the request. A retry has the same number. */
   readonly sequence: number;
   readonly position?: Position;
   readonly value?: number;
   readonly extra?: readonly number[];
 }
 
-/** In one flight with the append; undefined: there is no room. */
+/**
+ * Copies the payload into staging memory. Returns undefined if there is no free space. Must run in the same
+ * flight as the append.
+ */
 function stage(client: LogClient, payload: Uint8Array): StagedPayload | undefined {
   const unit = client.map.units()[0];
   const bytes = alignUp(Math.max(1, payload.length), ENTRY_ALIGNMENT);
@@ -109,7 +118,7 @@ function* askWith(client: LogClient, { unit, offset }: StagedPayload, request: R
   }
 }
 
-/** What may be done twice: if the gateway's thread dies, its successor is asked. */
+/** Sends an idempotent request. If the gateway's thread dies, the request is repeated to its successor. */
 function* askUntilDone(client: LogClient, type: MessageType, position = 0): Procedure<Position> {
   const request = { type, position, sequence: client.nextSequence() };
   const deadline = deadlineOf(client);
@@ -119,7 +128,7 @@ function* askUntilDone(client: LogClient, type: MessageType, position = 0): Proc
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_ACTOR_EXITED') throw error;
     }
-    // A client that is leaving the log is told of exits, too: its procedures end at a pause.
+    // A client that is leaving the log also gets ERR_ACTOR_EXITED. The pause is what ends its procedure.
     yield* gatewayLater(deadline, SUCCESSOR_MS);
   }
 }
@@ -128,20 +137,24 @@ function deadlineOf(client: LogAccess): Deadline {
   return new Deadline(client, client.times.clusterMs);
 }
 
-/** While there is no gateway, the thread that asks has to see for itself when it is too late. */
+/**
+ * Pauses before a retry, or throws ERR_TIMEOUT. The caller enforces the deadline while there is no gateway.
+ */
 function* gatewayLater(deadline: Deadline, pauseMs: number): Procedure<void> {
   if (deadline.passed) {
-    const text = "the gateway's thread has died, and the next one has not reached etcd in time";
+    const text = "the gateway's thread died, and its replacement did not reach etcd in time";
     throw new TangoError('ERR_TIMEOUT', text);
   }
   yield* pause(pauseMs);
 }
 
 /**
- * Once it has begun, the gateway has deadlines of its own, and takes a repeated request for the same one. The
- * last words of `extra` say which request it is, and of which gateway. For a successor also reads what was
- * meant for the one before, when this thread has long been told of its death and uses the payload's memory
- * again.
+ * Sends a request to the gateway, and repeats it until there is a reply. A running gateway enforces the
+ * deadline itself, and recognizes a repeated request by its sequence number.
+ *
+ * The last words of `extra` hold that number and the incarnation of the gateway. A successor inherits the
+ * mailbox, and must ignore the requests to its predecessor: the sender may have seen them fail long ago,
+ * and reused the payload's memory.
  */
 function* ask(
   client: LogAccess,
@@ -151,7 +164,7 @@ function* ask(
   const to = clientActor(gatewayThread(client.memory.sizes));
   const { epoch } = client.map;
   let gateway = client.membership.receiverOf(to);
-  // Nothing is sent before there is a successor.
+  // If the gateway's thread has died, wait for its successor before sending anything.
   for (; gateway === 0; gateway = client.membership.receiverOf(to)) {
     yield* gatewayLater(deadline, SUCCESSOR_MS);
   }
@@ -163,19 +176,23 @@ function* ask(
       yield* gatewayLater(deadline, BEGINS_MS);
       continue;
     }
-    // A successor does not know what the one before it has appended.
+    // Never repeat the request to a successor, which does not know what its predecessor has appended.
     const isSame = client.membership.receiverOf(to) === gateway;
     if (answer.outcome !== NO_ANSWER || !isSame) throw errorOf(answer, client.tail());
   }
 }
 
-/** `position`: what may be in the log, or still come, is not below it. */
+/**
+ * Converts a failed reply to an error.
+ *
+ * @param position A lower bound for the entry's position, in case the entry is in the log or still arrives.
+ */
 function errorOf({ outcome, extra }: Answer, position: Position): TangoError {
   if (outcome === GATEWAY_FAILED) return errorIn(extra);
   if (outcome === PAYLOAD_GONE) {
-    const text = 'a storage unit was replaced, nothing is appended: try again';
+    const text = 'the entry was not appended because a storage unit was replaced; try again';
     return new TangoError('ERR_TIMEOUT', text);
   }
-  const text = "the gateway's thread has died: not known whether the entry is in the log";
+  const text = "the gateway's thread died, and the entry may or may not be in the log";
   return new TangoError('ERR_ACTOR_EXITED', text, { position });
 }

@@ -1,10 +1,12 @@
 /**
- * The gateway of a process: the only actor that appends to its log, which follows that of a cluster.
+ * The gateway connects a process to the cluster. It is the only actor that appends to the process's copy of
+ * the log.
  *
  *   threads ──"append"──▶ batches ──▶ cluster ──▶ batches of all processes, in one order ──▶ log ──▶ threads
  *
- * So every process counts the same positions. There are no tokens to lose, and no holes: whatever happens to
- * this thread, the log is the beginning of the cluster's, and a successor goes on from its tail.
+ * Every process therefore assigns the same positions. Threads take no tokens, so there are no holes.
+ * Whatever happens to the gateway's thread, the copy is a prefix of the cluster's log, and a successor
+ * continues from its tail.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -34,14 +36,14 @@ import { openClusterLog } from './etcd/etcd-log.ts';
 import { GATEWAY_BEGINS } from './gateway-calls.ts';
 import { isInLog, LogFollower } from './log-follower.ts';
 
-/** Below zero, unlike those of the client. */
+/** The gateway's timer ids are negative, to distinguish them from the timers of its log client. */
 const TIMER_SEND = -1;
 const TIMER_TRIM = -2;
 const TIMER_PLAY = -3;
 const TIMER_LOOK = -4;
-/** Until what threads still need is looked at again, or what did not work is tried again. */
+/** The delay before retrying a trim that a thread's hold has blocked, or a procedure that has failed. */
 const AGAIN_MS = 20;
-/** Of the JSON in which a process lists its living threads. */
+/** The known fields of the JSON in which a process lists its live threads. */
 export const SURVIVORS_FIELDS: readonly string[] = ['upTo', 'living'];
 
 interface GatewayThread {
@@ -50,10 +52,10 @@ interface GatewayThread {
   readonly cluster: ClusterMembership;
 }
 
-/** The gateway looks as often by itself. */
+/** A sleeping thread checks its timers at this interval anyway, so only an earlier timer needs a wake-up. */
 const SOON_MS = 20;
 
-/** The gateway of a process, for the one thread that loads this. */
+/** Creates the gateway on the backend thread. The thread is ready once it has caught up with the cluster. */
 export function gatewayOn(
   { thread, times, cluster }: GatewayThread,
   memory: LogMemory,
@@ -62,7 +64,8 @@ export function gatewayOn(
   const client = clientOn({ memory, flight, thread, times, repair });
   let host: Pick<ActorHost, 'flush' | 'untilTimer'> | undefined;
   const wake = (): void => {
-    // Answers leave at once. A thread that sleeps has nothing to do until its next timer, which may be new.
+    // Flush the replies at once. Wake the thread only if a timer is due soon, since it may have just been
+    // set.
     host?.flush();
     if (host === undefined || host.untilTimer() < SOON_MS) memory.threads.ring(thread);
   };
@@ -94,18 +97,21 @@ export class Gateway implements Actor, ClusterListener {
   readonly #follower: LogFollower;
   readonly #ended: EndedThreads;
   #log: ClusterLog | undefined;
-  /** What play() and trim() have begun, by timer. */
+  /** The timer ids of the procedures that #play() and #trim() have started, and that are still running. */
   readonly #underWay = new Set<number>();
   #sendsSoon = false;
-  /** The latest request for each trim and sync under way: a client that waits for long asks again. */
+  /**
+   * The latest request for each trim and sync in progress. A client repeats its request if the reply takes
+   * long.
+   */
   readonly #asked = new Map<string, Asked>();
-  /** The cluster's log is not the one that the gateway before this one has followed. */
+  /** True if the cluster's log has diverged from the log that the previous gateway followed. */
   #isAnother = false;
   #end: Error | undefined;
   /** Calls that wait for the tail to reach a position. */
   readonly #waiting = new Conditions();
 
-  /** `wake` wakes the thread, and flushes the messages that were sent between its turns. */
+  /** @param wake Wakes the thread, and flushes the messages that were sent outside the actor's own steps. */
   constructor(client: LogClient, wake: () => void, hasOwnLimit = false) {
     this.#client = client;
     this.#hasOwnLimit = hasOwnLimit;
@@ -118,19 +124,20 @@ export class Gateway implements Actor, ClusterListener {
     this.#ended = new EndedThreads(client, () => this.#sender.openSinceMs());
   }
 
-  /** Follows the cluster from here on; settles once this process has all that there was. */
+  /** Starts following the cluster's log. Resolves once this process has caught up. */
   async begin(log: ClusterLog): Promise<void> {
     await this.#run(this.#follower.begin());
     this.#log = log;
-    // BEFORE the others see that the process lives: the gateway before this one may have been dead for long.
+    // If the process was without a gateway for so long that its lease may have expired, end its sessions
+    // BEFORE other processes see it alive again.
     if (this.#client.memory.processes?.isCutOff()) this.lapsed();
-    // The gateway before this one may have died before it did what the last entry says.
+    // Start with the last entry: the previous gateway may have died before it applied a trim in that entry.
     const tail = this.#client.tail();
     const end = await log.follow(this, Math.max(0, tail - 1)).catch((error: unknown) => {
       throw this.#end ?? error;
     });
     if (end < tail || this.#isAnother) {
-      const text = 'etcd does not have what this process has read from it: open the log again';
+      const text = 'etcd no longer has data that this process has read; open the log again';
       this.ended(new TangoError('ERR_CLUSTER', text));
       return log.close();
     }
@@ -147,13 +154,13 @@ export class Gateway implements Actor, ClusterListener {
   receive(message: Message, context: ActorContext): void {
     const { type, extra, extraCount } = message;
     const isRequest = type >= MessageType.GATEWAY_APPEND;
-    // Meant for a gateway that has died: see ask() in gateway-calls.ts.
+    // The request was meant for a previous gateway. See ask() in gateway-calls.ts.
     if (isRequest && extra[extraCount - 1] !== this.#client.incarnation) return;
     switch (type) {
       case MessageType.GATEWAY_APPEND:
         this.#sender.take(message);
         if (this.#sender.isIdle) return this.#sender.send();
-        // At the end of this turn, with what else comes in it.
+        // Send after the messages that are already waiting, so that they share a batch.
         if (!this.#sendsSoon) context.after(0, TIMER_SEND);
         this.#sendsSoon = true;
         return;
@@ -180,10 +187,10 @@ export class Gateway implements Actor, ClusterListener {
   }
 
   batch(position: Position, _entries: number, bytes: Uint8Array, own: OwnBatch | undefined): void {
-    // Only a successor is told what this log has already. Since then, etcd may have been restored.
+    // Only a successor receives batches that the copy already has. Compare them, in case etcd was restored.
     if (position < this.#client.tail()) this.#isAnother ||= !isInLog(this.#client, position, bytes);
     if (this.#isAnother) return;
-    // FIRST: etcd has something to do while this process puts the batch into its log.
+    // Send the next batch FIRST, so that etcd works on it while this process places the current one.
     if (own !== undefined) this.#sender.landed(own);
     this.#follower.take({ position, bytes, own });
     this.#play();
@@ -232,7 +239,7 @@ export class Gateway implements Actor, ClusterListener {
   lapsed(): void {
     const { threads, views } = this.#client.memory;
     for (let thread = 0; thread < threads.count; thread++) {
-      // It may beat just now.
+      // Retry if a heartbeat of the thread races with ending its session.
       while (!views.endSession(thread, views.beats(thread)));
     }
   }
@@ -242,7 +249,7 @@ export class Gateway implements Actor, ClusterListener {
     this.#sender.end(error);
   }
 
-  /** The cluster has something that this version cannot interpret: the log ends in this process. */
+  /** Ends the log in this process, because the cluster has data that this version cannot interpret. */
   #refuse(error: UnknownFormatError): void {
     this.ended(error);
     this.#waiting.fail(error);
@@ -277,7 +284,7 @@ export class Gateway implements Actor, ClusterListener {
       .then(this.#wake);
   }
 
-  /** Resolves once this process has trimmed it, too, as far as its threads allow. */
+  /** Trims the cluster's log, and then this process's copy as far as the holds of its threads allow. */
   async #trimFor(log: ClusterLog, position: Position): Promise<Position> {
     await log.trim(position);
     await this.#run(this.#follower.trim());
@@ -297,7 +304,10 @@ export class Gateway implements Actor, ClusterListener {
     this.#goOn(TIMER_TRIM, () => this.#follower.trim());
   }
 
-  /** Runs the procedure of `timer` unless it is under way; again in a while if something is left to do. */
+  /**
+   * Runs the procedure unless it is already running. If it fails or returns false, sets `timer` to retry
+   * it.
+   */
   #goOn(timer: number, procedure: () => Procedure<unknown>): void {
     if (this.#underWay.has(timer)) return;
     this.#underWay.add(timer);
@@ -309,7 +319,7 @@ export class Gateway implements Actor, ClusterListener {
       done: (isDone) => ended(isDone !== false),
       failed: (error) => {
         if (!(error instanceof TangoError)) throw error;
-        // It stays under way, so nothing after the unknown entry is ever placed.
+        // The procedure stays marked as running, so nothing after the unknown entry is ever placed.
         if (error instanceof UnknownFormatError) return this.#refuse(error);
         ended(false);
       },

@@ -1,4 +1,4 @@
-/** Brings the log of this process to where the cluster's is. */
+/** Applies the cluster's batches and trims to this process's copy of the log. */
 
 import { checkEntryKind } from '../../actors/known-entries.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -15,25 +15,30 @@ import type { OwnBatch } from './cluster-log.ts';
 import { decodeEntries, trimmedBy } from './entry-batch.ts';
 import { EntryPlacer } from './entry-placer.ts';
 
-/** Between two looks whether threads still need what the others have trimmed, or have made room. */
+/** The polling interval while the copy is full, and is waiting for threads to release their holds. */
 const HELD_MS = 5;
 const LOCKED_MS = 0.05;
-/** A log that has been full for this long is trimmed whatever threads hold or pin. */
+/** If the copy has been full for this long, it is trimmed regardless of holds and pins. */
 const STUCK_MS = 1000;
-/** Pins are ignored once the log fills this share of its limit, as in a log of one process. */
+/** Pins are ignored once the log fills this share of its limit, as in a single-process log. */
 const PINNED_SHARE_MAX = 7 / 8;
 
-/** Of what has arrived and is not in the log yet. The rest of a long log waits where it is. */
+/** The limit on batches that have been received but not placed. Above it, catching up with etcd pauses. */
 const ARRIVED_BYTES_MAX = 16 * 2 ** 20;
 
 interface Arrived {
   readonly position: Position;
-  /** undefined: nothing below `position` is there any more. */
+  /**
+   * The batch. If it is undefined, everything below `position` has been trimmed, and the copy skips ahead.
+   */
   readonly bytes: Uint8Array | undefined;
   readonly own?: OwnBatch | undefined;
 }
 
-/** Whether this log has the same entries from `position` on, as far as it goes. What is trimmed matches. */
+/**
+ * Returns whether the copy has the batch's entries from `position` on. Entries that are trimmed or beyond
+ * the tail count as matching.
+ */
 export function isInLog(client: LogClient, position: Position, bytes: Uint8Array): boolean {
   let at = position;
   for (const { payload } of decodeEntries(bytes)) {
@@ -50,18 +55,18 @@ export class LogFollower {
   readonly #placer: EntryPlacer;
   readonly #arrived = new Line<Arrived>();
   #arrivedBytes = 0;
-  /** Called once there is less of it. */
+  /** The callers of ready() that are waiting for the backlog to shrink. */
   readonly #waiting: (() => void)[] = [];
   readonly #placed: (position: Position, own: OwnBatch | undefined) => void;
   #trimmedTo: Position = 0;
-  /** The positions to which the cluster's log was trimmed and this copy is not yet, ascending. */
+  /** The trims of the cluster's log that have not been applied to this copy yet, in ascending order. */
   readonly #pendingTrims = new Line<Position>();
-  /** Pins do not keep this copy from being trimmed up to here. */
+  /** The copy may be trimmed up to this position regardless of pins. */
   #unpinnedTo: Position = 0;
-  /** The tail at which there was no room, and since when. */
+  /** The tail at which the copy was last found full, and when that first happened. */
   #full = { tail: -1, sinceMs: 0 };
 
-  /** `placed`: told of each batch once threads can read its entries. */
+  /** @param placed Called for each batch once threads can read its entries. */
   constructor(client: LogClient, placed: (position: Position, own: OwnBatch | undefined) => void) {
     this.#client = client;
     this.#placed = placed;
@@ -71,7 +76,7 @@ export class LogFollower {
   take(arrived: Arrived): void {
     this.#arrived.add(arrived);
     this.#arrivedBytes += arrived.bytes?.length ?? 0;
-    // A part of it may be in this process, from before its gateway died.
+    // The copy may have some of the trimmed entries, if a previous gateway placed them.
     if (arrived.bytes === undefined) this.trimmed(arrived.position);
   }
 
@@ -86,7 +91,7 @@ export class LogFollower {
     this.#pendingTrims.add(position);
   }
 
-  /** Once, before the first play(). */
+  /** Builds the sequencer. Must be called once, before the first play(). */
   *begin(): Procedure<void> {
     yield* buildSequencer(this.#client, new Deadline(this.#client));
   }
@@ -115,7 +120,8 @@ export class LogFollower {
   }
 
   /**
-   * Trims what others have trimmed, unless a thread of this process holds or pins it. False: some is left.
+   * Applies the cluster's trims to the copy, except for positions that a thread of this process holds or
+   * pins. Returns false if some of the trimming remains to be done.
    */
   *trim(lowestHold = () => this.#lowestHold()): Procedure<boolean> {
     const client = this.#client;
@@ -141,7 +147,8 @@ export class LogFollower {
 
   /**
    * Admits the pending trims at or below the lowest pin, or all of them if the log is near its limit. The
-   * pin itself is no place to trim to: commits above it may depend on entries below it.
+   * copy must not be trimmed to the pin itself, because commits above the pin may depend on entries below
+   * it.
    */
   #passPins(): void {
     const { memory, space } = this.#client;
@@ -157,11 +164,13 @@ export class LogFollower {
   }
 
   /**
-   * The log is full: only a trim helps. A thread may hold what it needs until its own change is back, which
-   * may be the very entry that there is no room for. Holds are advice: it goes on from a checkpoint.
+   * Tries to free space in a full copy by trimming. A thread may keep its hold until its own change
+   * arrives, and that change may be the entry that does not fit. Holds are therefore overridden after
+   * STUCK_MS, and the thread then recovers from a checkpoint.
    */
   *#makeRoom(): Procedure<void> {
-    // That comes after all else that there is to read.
+    // Lift the back-pressure, because the trim that frees space comes after all the batches still to be
+    // read.
     this.#askForMore();
     const tail = this.#client.tail();
     const now = this.#client.context.now();
@@ -172,11 +181,14 @@ export class LogFollower {
     yield* pause(HELD_MS);
   }
 
-  /** No process has what is between the tail and `position` any more: as if this one had trimmed it. */
+  /**
+   * Skips ahead to `position`, as if the copy had been trimmed there. The cluster no longer has the entries
+   * between the tail and that position.
+   */
   *#goTo(position: Position): Procedure<void> {
     const { sequencer } = this.#client.memory;
     if (this.#client.tail() >= position) return;
-    // FIRST: a thread that sees the tail there sees what is below as trimmed.
+    // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.
     sequencer.raiseTrimMark(position);
     while (!sequencer.tryLock(this.#client.incarnation)) yield* pause(LOCKED_MS);
     sequencer.resetStreams(position);

@@ -1,9 +1,10 @@
 /**
- * Moves a running log into a cluster, position by position:
+ * Migrates a running log to a cluster, preserving its positions:
  *
- *   everything so far, while all threads go on ──▶ no thread appends ──▶ the rest ──▶ the copy is the log
+ *   copy while threads keep appending ──▶ block appends ──▶ copy the rest ──▶ the copy becomes the log
  *
- * The sequencer's lock keeps the others from appending: they wait, and go on if the move fails.
+ * Appends are blocked by holding the sequencer's lock. The other threads wait, and continue if the
+ * migration fails.
  */
 import { randomUUID } from 'node:crypto';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -30,10 +31,10 @@ import { checkFitsCluster, limitAfterMove } from './move-limits.ts';
 
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 4096;
-/** From here on there is little left to do while the others wait. */
+/** Appends are blocked once at most this many positions remain, so that other threads wait only briefly. */
 const CLOSE_POSITIONS = 1000;
 const LOCKED_MS = 0.05;
-/** Between two questions to an etcd that does not answer. */
+/** The retry interval while etcd does not respond to the final step. */
 const ASK_MS = 100;
 /** Placeholders for positions without an entry. The cluster stores both in the same way. */
 const JUNK: ClusterEntry = {
@@ -45,16 +46,19 @@ const JUNK: ClusterEntry = {
 };
 const TRIMMED: ClusterEntry = { ...JUNK };
 
-/** Whether a store still has to be opened to move its log. Throws if that may be elsewhere already. */
+/**
+ * Returns whether the directory has a store whose migration is not known to be complete. Throws if the
+ * store may have been migrated to a different prefix.
+ */
 export function isStillIn(directory: string, etcd: EtcdOptions): boolean {
   const { prefix } = checkEtcdOptions(etcd);
   return hasStore(directory) && !new StoreMove(directory, prefix).isOver;
 }
 
 /**
- * Resolves once the cluster has the log, to the options with which it is opened from then on; no thread
- * appends to this one any more. Rejects if that is certain not to happen, and all threads go on; or if the
- * log was closed meanwhile.
+ * Migrates the log, and resolves to the options that open it in the cluster. From then on no thread can
+ * append to the source. Rejects only if the migration has certainly failed, in which case all threads
+ * continue with the source, or if the log was closed in the meantime.
  */
 export async function migrate(
   log: LogToCopy,
@@ -63,16 +67,16 @@ export async function migrate(
 ): Promise<OpenOptions> {
   const { client } = log;
   const next = { ...options, etcd };
-  // What cannot be opened there stays here.
+  // Validate first, so that a log is never migrated with options that cannot open it.
   checkClustered(next);
   const store = directory === undefined ? undefined : new StoreMove(directory, etcd.prefix);
-  // Another process may have moved it while this one waited for the directory.
+  // Another process may have migrated the store while this process waited for the directory's lock.
   if (store?.isOver !== true) {
     checkSequencer(client);
     await copyLog(etcd, store?.name ?? randomUUID(), (copy) => move(log, copy, store));
     store?.finish();
   }
-  // It may have got more of them since it was opened.
+  // Storage units may have been added since the log was opened.
   const storageUnits = client.map.active.extents.length * client.memory.sizes.replicas;
   return { ...next, storageUnits };
 }
@@ -85,13 +89,13 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
   let held = sequencer.trimMark();
   holds.hold(held);
   try {
-    // A trim that had begun before it saw the hold.
+    // Read the mark again: a trim may have started before the hold was visible.
     const first = sequencer.trimMark();
     let next = first;
     /** Positions that were already trimmed when they were copied. */
     const trimmed: Position[] = [];
     const copyTo = async (end: Position): Promise<void> => {
-      // In every round, since other threads keep appending.
+      // Check in every round, since other threads keep appending.
       checkFitsCluster(client, first);
       while (next < end) {
         const entries = await log.run(entriesFrom(client, next, end, trimmed));
@@ -107,7 +111,7 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
         held = next;
       }
     };
-    // If others append faster than this copies, they have to wait: what is held here would fill the log.
+    // Stop early if threads append faster than the copy proceeds. Otherwise the hold would fill the log.
     let before = Number.POSITIVE_INFINITY;
     for (let left = client.tail() - next; left > CLOSE_POSITIONS && left < before; ) {
       await copyTo(client.tail());
@@ -118,18 +122,20 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
     try {
       checkSequencer(client);
       await copyTo(client.tail());
-      // The check scans the log while all writers wait.
+      // The check scans the log while all writers wait, so it runs only if there has been a trim.
       if (counters.sum().trims !== trims) await log.run(checkNoneTrimmedSince(client, trimmed));
       const { entryBytesMax, backpointers } = sizes;
       const processesBefore = processOf(threads.numbered());
       const chains = client.map.active.extents.length;
       const shape = { logBytes, entryBytesMax, backpointers, chains, processesBefore };
-      // A log that is being closed gives its directory away, and does not wait for etcd.
+      // A log that is closing releases its directory without waiting for etcd, so it must not start this
+      // step.
       if (threads.closed()) throw new TangoError('ERR_CLOSED', 'the log is closed');
       store?.begin();
       await copy.complete(shape, first, () => log.run(pause(ASK_MS)));
     } catch (error) {
-      // As above: then the mark stays, and the next process that opens the directory asks the cluster.
+      // A closing log may no longer own the directory. The marker then stays, and the next open asks the
+      // cluster.
       if (!threads.closed()) store?.cancel();
       sequencer.unlock();
       throw error;
@@ -139,7 +145,7 @@ async function move(log: LogToCopy, copy: CopiedLog, store?: StoreMove): Promise
   }
 }
 
-/** An entry that was copied and then trimmed by itself would be there again in the cluster. */
+/** Throws if a single entry was trimmed after it had been copied, since it would reappear in the cluster. */
 function* checkNoneTrimmedSince(client: LogClient, trimmed: readonly Position[]): Procedure<void> {
   const from = client.memory.sequencer.trimMark();
   const known = trimmed.filter((position) => position >= from).length;
@@ -154,11 +160,14 @@ function overtakenError(): TangoError {
   );
 }
 
-/** The move needs the sequencer's lock. As long as a thread has it, no sequencer is taken away. */
+/**
+ * Throws unless the log has a sequencer, whose lock the migration needs. The sequencer cannot be removed
+ * while the lock is held.
+ */
 function checkSequencer(client: LogClient): void {
   client.refreshProjection();
   if (client.map.sequencer !== NO_SEQUENCER) return;
-  const text = "a log can move while it has a sequencer: log.reconfigure({ sequencer: 'replace' })";
+  const text = "migration needs a sequencer; call log.reconfigure({ sequencer: 'replace' }) first";
   throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
@@ -166,7 +175,7 @@ function* lock({ memory, incarnation }: LogClient): Procedure<void> {
   while (!memory.sequencer.tryLock(incarnation)) yield* pause(LOCKED_MS);
 }
 
-/** The next batch of entries. Adds its trimmed positions to `trimmed`. */
+/** Reads the next batch of entries, and adds the trimmed positions among them to `trimmed`. */
 function* entriesFrom(
   client: LogClient,
   from: Position,

@@ -1,4 +1,6 @@
-/** Which limit a log gets when it moves to etcd, and whether every process can then hold it in memory. */
+/**
+ * Determines the size limit of a log that migrates to etcd, and checks that every process can hold the log.
+ */
 import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
 import { invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -8,25 +10,29 @@ import { readHeader } from '../journal/store-shape.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 
-/** The rest of the positions stays free for the checkpoint that lets the log be trimmed. */
+/**
+ * The share of positions that a migrated log may use. The rest is reserved for the checkpoint that allows a
+ * trim.
+ */
 const POSITIONS_SHARE = 15 / 16;
 
 /**
- * The limit of the log in etcd: the one that its store remembers, or a larger one that it was opened with.
- * Throws ERR_INVALID_ARGUMENT if etcd would refuse the `logBytes` that it was opened with.
+ * Returns the limit that the log gets in etcd: the limit recorded in its store, or the `logBytes` option if
+ * that is larger. Throws ERR_INVALID_ARGUMENT if `logBytes` is below the recorded limit, because the
+ * migrated log could not be opened with that option.
  */
 export function limitAfterMove({ sizes, sharedFile }: LogMemory): number {
   if (!sizes.hasWindow) return sizes.logBytes;
   const file = sharedDiskFile(() => sharedFile.descriptor());
   const remembered = limitOf(readHeader(file, STORE_NAME).shape);
   if (Number.isFinite(remembered) && sizes.logBytes < remembered) {
-    const range = `at least the store's limit, ${remembered}, for a move to etcd`;
+    const range = `at least the store's limit, ${remembered}, for a migration to etcd`;
     throw invalid('logBytes', sizes.logBytes, range);
   }
   return Math.max(remembered, sizes.logBytes);
 }
 
-/** Throws ERR_LOG_FULL unless the entries from `first` on fit the memory of a process in a cluster. */
+/** Throws ERR_LOG_FULL unless the entries from `first` on fit into the memory of a process in a cluster. */
 export function checkFitsCluster(client: LogClient, first: Position): void {
   const { memory, space } = client;
   const sizes = { ...memory.sizes, hasWindow: false, isClustered: true };

@@ -1,13 +1,14 @@
 /**
- * Appends batches, each exactly once, however often it is sent.
+ * Appends each batch exactly once, however often its request is sent.
  *
- * A transaction creates the batch's key if it does not exist, so a second attempt changes nothing. A trim
- * deletes the key, though, and an attempt that arrives after it would create the key again. So the
- * transaction also requires that the log begins, and goes on, as this process knows it. If not, the process
- * follows the log up to the trim, and then knows whether the batch was there.
+ * A transaction creates the batch's key only if the key does not exist, so a repeated attempt changes
+ * nothing. A trim deletes the key, however, and an attempt that arrived after the trim would create it
+ * again. The transaction therefore also requires that the log's base and the last batch seen by this
+ * process are unchanged. If they are not, the process follows the log up to the trim, and then knows
+ * whether the batch was appended.
  *
- * It also requires that the process still lives the life in which it began to append: once others have taken
- * it for dead, nothing from before is appended.
+ * The transaction also requires that the process still has the `live` key that it had when the append
+ * began. Once other processes consider it dead, none of its earlier appends can take effect.
  */
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { Position } from '../../log/log-entry.ts';
@@ -20,9 +21,9 @@ import type { Follower, OwnAppend } from './follower.ts';
 import { type Membership, randomNumber } from './membership.ts';
 
 interface Sent {
-  /** If the batch is in the log, or has been, it came before this. */
+  /** If the batch was ever appended, it lies at or before this mark. */
   readonly mark: Mark;
-  /** The revision at which the process's present life began; 0: it is taken for dead. */
+  /** The revision at which the process's `live` key was created, or 0 if the process is considered dead. */
   readonly life: number;
 }
 
@@ -30,7 +31,10 @@ export class Appender {
   readonly #client: EtcdClient;
   readonly #follower: Follower;
   readonly #membership: Membership;
-  /** Part of the batches' names. Random, since a counter in etcd would repeat itself after a restore. */
+  /**
+   * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after a
+   * restore.
+   */
   readonly #life = randomNumber();
   #number = 0;
 
@@ -40,7 +44,9 @@ export class Appender {
     this.#membership = membership;
   }
 
-  /** Rejects with an EtcdFailure, whose outcome is that of the append. */
+  /**
+   * Appends the batch. Rejects with an EtcdFailure whose outcome says whether the batch may be in the log.
+   */
   append(entries: number, bytes: Uint8Array, own: OwnBatch): Promise<Position> {
     const key = this.#client.keys.batch(this.#life, ++this.#number, entries, bytes.length);
     return new Promise((resolve, reject) => {
@@ -61,13 +67,17 @@ export class Appender {
     });
   }
 
-  /** Sends the batch until this process has seen it in the log. */
+  /** Sends the batch, and resends it if necessary, until this process has seen it in the log. */
   async #carry(key: string, bytes: Uint8Array, append: OwnAppend): Promise<void> {
     const endMs = monotonicMs() + this.#client.timeoutMs;
     const leftMs = (): number => endMs - monotonicMs();
     const since = await this.#membership.since(leftMs());
     while (!append.isOver) {
-      if (leftMs() <= 0) throw new EtcdFailure('refused', 'the log was trimmed again and again');
+      if (leftMs() <= 0)
+        throw new EtcdFailure(
+          'refused',
+          'the append timed out because the log was trimmed repeatedly',
+        );
       const { mark, life } = await this.#send(key, bytes, since, leftMs()).catch(
         async (failure: EtcdFailure) => {
           const mark = failure.isOutOfSpace ? await this.#markAfter(key, leftMs()) : undefined;
@@ -82,12 +92,16 @@ export class Appender {
         throw lapsedFailure(append.mayBePassed);
       }
       if (append.mayBePassed) {
-        throw new EtcdFailure('unknown', 'the log was trimmed while this process was cut off');
+        throw new EtcdFailure('unknown', 'the log was trimmed while this process was disconnected');
       }
     }
   }
 
-  /** Looks whether a full etcd has the batch, since it also refuses the very put that has filled it. */
+  /**
+   * Returns the current mark if etcd has the batch, or undefined if it does not. This check is needed
+   * because etcd reports that it is out of space even for the put that filled it, and that put has taken
+   * effect.
+   */
   async #markAfter(key: string, timeoutMs: number): Promise<Mark | undefined> {
     const keys = await keysNow(this.#client, { key, keysOnly: true }, { timeoutMs }).catch(unknown);
     return keys.length === 0 ? undefined : this.#follower.readMark({ timeoutMs }).catch(unknown);
@@ -103,7 +117,7 @@ export class Appender {
       ...this.#follower.holds,
       { target: Target.CREATE, key: live, createRevision: since },
     ];
-    // The head first: followers learn from it which batch comes.
+    // `head` is put first, so that followers learn the batch's number before they receive the batch.
     const success = [{ put: { key: head } }, { put: { key, value } }, { range: { key: head } }];
     const failure = [head, base, live, key].map((one) => ({ range: { key: one, keysOnly: true } }));
     const request = { compare, success, failure };

@@ -1,4 +1,4 @@
-/** Reads what is in the log now: which processes live, where it begins, and its batches in order. */
+/** Reads the current state of the log from etcd: the live processes, the base, and the batches in order. */
 import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, Patience } from './etcd-client.ts';
@@ -7,13 +7,13 @@ import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
 import { BASE_FIELDS, type Base, type BatchName, decodeMeta, fromValue } from './log-keys.ts';
 import type { Message } from './protobuf.ts';
 
-/** Keys in an answer: etcd looks up their values too, though it does not send them. */
+/** The number of keys per page. etcd loads the values even for a keys-only read, so pages are kept small. */
 const PAGE_KEYS = 1000;
-/** Operations of a transaction that etcd allows by default. */
+/** etcd's default limit on the number of operations in a transaction. */
 export const OPERATIONS_MAX = 128;
-/** Values are asked for in groups of this size, */
+/** The maximum total size of the batches that one request reads. */
 const ANSWER_BYTES = 4 * 1024 * 1024;
-/** and so many groups ahead. */
+/** The number of requests that are sent ahead of the one being consumed. */
 const AHEAD = 2;
 
 export type Found = Message<typeof KEY_VALUE>;
@@ -29,31 +29,42 @@ export interface KeptBatch extends BatchName {
 
 interface Contents {
   readonly revision: number;
-  /** Undefined if the log is gone. */
+  /** Undefined if the log has been deleted. */
   readonly base: KnownBase | undefined;
-  /** How many there have ever been. */
+  /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
   readonly alive: ReadonlyMap<number, string>;
   /** Undefined if the limit was never raised. */
   readonly raisedLimit: number | undefined;
-  /** In order, with those that are trimmed but not deleted; undefined if nothing is new. */
+  /**
+   * The batches in etcd, in order, including any that are trimmed but not yet deleted. Undefined if the
+   * caller has seen all batches.
+   */
   readonly kept: readonly KeptBatch[] | undefined;
 }
 
-/** Throws ERR_UNSUPPORTED for a field that is unknown: a later format stops running processes in that way. */
+/**
+ * Decodes the base. Throws ERR_UNSUPPORTED for an unknown field, which is how a later format stops running
+ * processes.
+ */
 export function baseOf({ value, createRevision, modRevision }: Found): KnownBase {
   const base = fromValue<Base>(value);
   checkStoredFields('value in etcd', 'begin', base, BASE_FIELDS);
   return { ...base, createRevision, modRevision };
 }
 
-/** `known`: how many batches, of all that there have ever been, the caller has seen. */
+/**
+ * Reads the log's metadata and the names of its batches.
+ *
+ * @param known The number of batches that the caller has seen since the log was created.
+ */
 export async function readContents(client: EtcdClient, known?: number): Promise<Contents> {
   const { keys } = client;
   const page = { range: { ...keys.batches, limit: PAGE_KEYS, keysOnly: true } };
   const success = [
     { range: { key: keys.base } },
-    // `head`, and `limit` if the limit was ever raised. A transaction may be limited to four operations.
+    // One range covers both `head` and `limit`, because etcd may allow only four operations per
+    // transaction.
     { range: { key: keys.head, rangeEnd: `${keys.limit}\0` } },
     { range: keys.living },
     page,
@@ -81,7 +92,8 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
     all.push(...answer.kvs);
     more = answer.more;
   }
-  // Pages are of different moments. What came after the first is followed later; a trim means to begin anew.
+  // The pages were read at different revisions. Batches added after the first page are left to the watch,
+  // but a trim in between means starting over.
   if (first.more) {
     const mark = await readMark(client, { isHeld: false });
     if (mark.base !== found.base.modRevision) return readContents(client, known);
@@ -96,23 +108,29 @@ export async function readContents(client: EtcdClient, known?: number): Promise<
 
 export interface Past {
   readonly base: KnownBase;
-  /** How many batches, of all that there have ever been, and one past the last entry. */
+  /** The number of batches seen since the log was created. `position` is one past their last entry. */
   readonly batches: number;
   readonly position: Position;
-  /** Of the last batch. No key: it was trimmed unseen, or there is none. */
+  /**
+   * The key and revision of the last batch. The key is undefined if there is no batch, or if the batch was
+   * trimmed before this process saw it.
+   */
   readonly key: string | undefined;
   readonly revision: number;
 }
 
-/** False after a restore: etcd has forgotten what came after its snapshot, and others may be in its place. */
+/**
+ * Returns whether the log in etcd is a continuation of `past`. It is not if etcd was restored from a
+ * snapshot: later batches are then missing, and other batches may have taken their place.
+ */
 export async function goesOnFrom(client: EtcdClient, past: Past): Promise<boolean> {
   const { keys } = client;
   const last = { key: past.key ?? keys.base, keysOnly: true };
   const success = [{ range: { key: keys.base } }, { range: last }];
-  // As in keysNow().
+  // This unused branch forces an up-to-date read. See keysNow().
   const failure = [{ delete: { key: keys.copy } }];
   const { found } = await client.transact({ success, failure }, { isHeld: false });
-  // The follower has an error of its own for a log that is gone.
+  // The follower reports a deleted log with a more specific error.
   if (found[0] === undefined) return true;
   const base = baseOf(found[0]);
   if (base.modRevision < past.base.modRevision) return false;
@@ -128,8 +146,9 @@ interface KeysRead {
 }
 
 /**
- * Keys as they are after everything that etcd has acknowledged. Some versions answer a plain read from an old
- * state after a member has stood still. A transaction that might change something goes through etcd's log.
+ * Reads keys linearizably, so that the result reflects every write that etcd has acknowledged. Some
+ * versions of etcd serve a plain read from stale state after a member has stalled. For those versions the
+ * read is wrapped in a transaction that could write, which has to go through etcd's Raft log.
  */
 export async function keysNow(
   client: EtcdClient,
@@ -138,20 +157,20 @@ export async function keysNow(
 ): Promise<readonly Found[]> {
   const plain = async () => (await client.call(RANGE_KEYS, range, patience)).kvs;
   if (!client.mayReadOld) return plain();
-  // Never done, since nothing is compared.
+  // This branch never runs, because the transaction has no comparison.
   const failure = [{ delete: { key: client.keys.copy } }];
   try {
     const { responses } = await client.call(TXN, { success: [{ range }], failure }, patience);
     return responses[0].range!.kvs;
   } catch (error) {
-    // Before 3.4.20, etcd refuses every transaction when its quota is reached.
+    // Before 3.4.20, etcd rejects every transaction once its quota is reached.
     if (error instanceof EtcdFailure && error.isOutOfSpace) return plain();
     throw error;
   }
 }
 
 export interface Mark {
-  /** How many there had ever been. */
+  /** The number of batches ever appended, including trimmed ones. */
   readonly batches: number;
   /** The revision of the last trim. */
   readonly base: number;
@@ -163,13 +182,16 @@ export async function readMark(client: EtcdClient, patience: Patience): Promise<
   const kvs = await keysNow(client, range, patience);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
-  // If the log is gone, the follower finds that out.
+  // If the log has been deleted, the mark is unreachable, and the follower reports the deletion.
   return { batches: head?.version ?? 0, base: base?.modRevision ?? Number.POSITIVE_INFINITY };
 }
 
 type ReadBatch = readonly [KeptBatch, Uint8Array | undefined];
 
-/** In order, and read ahead: what a batch holds never changes. Undefined: it was deleted meanwhile. */
+/**
+ * Yields the batches in order with their contents, or with undefined for a batch that has been deleted
+ * since it was listed. Reading ahead is safe because the contents of a batch never change.
+ */
 export async function* readBatches(
   client: EtcdClient,
   batches: readonly KeptBatch[],
@@ -179,7 +201,7 @@ export async function* readBatches(
   for (let next = 0, told = 0; told < groups.length; told++) {
     for (; next < groups.length && next <= told + AHEAD; next++) {
       asked[next] = readGroup(client, groups[next]);
-      // It may fail before it is awaited.
+      // Avoids an unhandled rejection if the read fails before it is awaited.
       asked[next].catch(() => {});
     }
     yield* await asked[told];
@@ -191,12 +213,14 @@ function readGroup(client: EtcdClient, group: readonly KeptBatch[]): Promise<Rea
   return inParts(group, async (some) => {
     const success = some.map(({ key }) => ({ range: { key } }));
     const { found } = await client.transact({ success }, { isHeld: false });
-    if (found.length !== some.length) throw new EtcdFailure('unknown', 'an incomplete answer');
+    if (found.length !== some.length) throw new EtcdFailure('unknown', 'incomplete response');
     return some.map((batch, i) => [batch, found[i]?.value] as const);
   });
 }
 
-/** Calls etcd for all items at once or, where it allows less, for one half after the other. */
+/**
+ * Passes all items to `call` at once. If etcd rejects the request as too large, retries each half in turn.
+ */
 export async function inParts<Item, Result>(
   items: readonly Item[],
   call: (some: readonly Item[]) => Promise<Result[]>,
@@ -212,7 +236,7 @@ export async function inParts<Item, Result>(
   }
 }
 
-/** As many as fit an answer: their names say how large they are. */
+/** Splits the batches into groups that fit into one response. Each key contains the size of its batch. */
 function grouped(batches: readonly KeptBatch[]): KeptBatch[][] {
   const groups: KeptBatch[][] = [];
   let bytes = Number.POSITIVE_INFINITY;

@@ -1,7 +1,8 @@
 /**
- * A log that is copied into etcd from elsewhere. Until the copy is complete there is no log under the prefix,
- * and no process can join: one transaction makes it one. So a process that asks for the copy by its name
- * learns which of the two logs is in charge, whenever something has died.
+ * A log that is being copied into etcd by a migration. Until the copy is complete, the prefix has no log
+ * and no process can join. A single transaction then turns the copy into the log. After a crash at any
+ * point, a process can therefore look up the copy by name, and learn whether the source or the copy is
+ * authoritative.
  *
  *   copy ──▶ batches, in order ──▶ meta, base, origin        (runtime/cluster/README.md)
  */
@@ -19,7 +20,7 @@ const NOTHING = new Uint8Array(0);
 
 export class CopiedLog {
   readonly #client: EtcdClient;
-  /** The revision at which this attempt began: an earlier one can add nothing any more. */
+  /** The revision at which this attempt began. Every write requires it, which fences off earlier attempts. */
   readonly #since: number;
   readonly #name: Buffer;
   #batches = 0;
@@ -30,7 +31,11 @@ export class CopiedLog {
     this.#name = Buffer.from(name);
   }
 
-  /** `name`: unique, and the same whenever this log is copied. Undefined: the copy is complete already. */
+  /**
+   * Starts a copy, discarding any incomplete one. Returns undefined if this log has already been copied.
+   *
+   * @param name Identifies the source log. It must be unique, and the same in every attempt.
+   */
   static async begin(client: EtcdClient, name: string): Promise<CopiedLog | undefined> {
     const { keys } = client;
     await checkVersion(client);
@@ -43,8 +48,8 @@ export class CopiedLog {
       if (succeeded) return new CopiedLog(client, revision, name);
       const [origin, copy] = found;
       if (origin !== undefined && Buffer.from(origin.value).toString() === name) return undefined;
-      if (copy === undefined) throw foreign(keys, 'nothing under it');
-      // It was never completed, so no process can have begun to use it.
+      if (copy === undefined) throw foreign(keys, 'have no keys');
+      // The existing copy was never completed, so no process can be using it.
       const { modRevision } = copy;
       await client.transact({
         compare: [{ target: Target.MOD, key: keys.copy, modRevision }],
@@ -53,7 +58,7 @@ export class CopiedLog {
     }
   }
 
-  /** One after the other. */
+  /** Appends a batch to the copy. Calls must not overlap. */
   async append(entries: number, bytes: Uint8Array): Promise<void> {
     const { keys } = this.#client;
     const key = keys.batch(LIFE_OF_COPY, this.#batches + 1, entries, bytes.length);
@@ -62,15 +67,16 @@ export class CopiedLog {
       success: [{ put: { key: keys.head, value: NOTHING } }, { put: { key, value: bytes } }],
       failure: [{ range: { key, keysOnly: true } }],
     });
-    // An earlier attempt may have put it, although its answer was lost.
+    // If the key exists, an earlier attempt succeeded and its response was lost.
     if (!succeeded && found[0] === undefined) throw replaced();
     this.#batches++;
   }
 
   /**
-   * Makes it the log, whose first entry is at `first`. If it rejects, that never happens: where etcd does
-   * not say what has become of it, it is taken back first, however long that takes, with `wait` in between.
-   * Only a `wait` that rejects leaves that open.
+   * Turns the copy into the log, with its first entry at position `first`. If the call rejects, the copy
+   * never becomes the log. To guarantee that when the outcome of the transaction is unknown, the call keeps
+   * trying to remove the copy until etcd responds, and calls `wait` between attempts. The outcome stays
+   * unknown only if `wait` rejects.
    */
   async complete(shape: ClusterShape, first: Position, wait: () => Promise<void>): Promise<void> {
     const { meta, base, origin, copy } = this.#client.keys;
@@ -85,7 +91,7 @@ export class CopiedLog {
       if ((await this.#end({ compare, success })) === 'gone') throw replaced();
     } catch (error) {
       if (!(error instanceof EtcdFailure)) throw error;
-      // Etcd may say that it is full after it has done what was asked.
+      // etcd may report that it is out of space even though it has applied the transaction.
       const mayBeDone = error.outcome === 'unknown' || error.isOutOfSpace;
       if (!mayBeDone || !(await this.#isLogAfterAll(wait))) throw error;
     }
@@ -102,13 +108,19 @@ export class CopiedLog {
     }
   }
 
-  /** Removes the copy, also from a full etcd, unless it is the log by now; resolves to whether it is. */
+  /**
+   * Deletes the copy unless it has become the log, and resolves to true if it has. Works even if etcd is
+   * out of space.
+   */
   async takeBack(patience?: Patience): Promise<boolean> {
     const success = [{ delete: this.#client.keys.all }];
     return (await this.#end({ compare: [this.#isMine], success }, patience)) === 'log';
   }
 
-  /** 'log': it is complete. 'gone': there is no such copy any more. */
+  /**
+   * Runs a transaction that completes or deletes the copy. Returns 'ended' if it succeeded, 'log' if the
+   * copy had already become the log, and 'gone' if the copy no longer exists.
+   */
   async #end(change: Transaction, patience?: Patience): Promise<'ended' | 'log' | 'gone'> {
     const failure = [{ range: { key: this.#client.keys.origin } }];
     const { succeeded, found } = await this.#client.transact({ ...change, failure }, patience);
@@ -116,7 +128,7 @@ export class CopiedLog {
     return this.#name.equals(found[0]?.value ?? NOTHING) ? 'log' : 'gone';
   }
 
-  /** A restored etcd may have the copy, and not all that was put into it. */
+  /** Requires that the copy has all its batches. After a restore, etcd may have only some of them. */
   #isWhole(batches: number): Comparison[] {
     const { head: key } = this.#client.keys;
     return [this.#isMine, { target: Target.VERSION, key, version: batches }];
@@ -128,6 +140,7 @@ export class CopiedLog {
 }
 
 function replaced(): TangoError {
-  const text = 'another process copies a log to the same prefix, or etcd was restored meanwhile';
+  const text =
+    'the copy in etcd was replaced: another process is migrating to the same prefix, or etcd was restored';
   return new TangoError('ERR_CLUSTER', text);
 }

@@ -1,4 +1,7 @@
-/** Asks one endpoint after the other: so a call may take effect twice, or after it has failed. */
+/**
+ * A client for an etcd cluster that retries a call on one endpoint after another. A call may therefore take
+ * effect twice, or take effect after it has failed.
+ */
 import { Conditions } from '../../../actors/conditions.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { EtcdFailure } from './etcd-failure.ts';
@@ -10,16 +13,16 @@ import { decode, encode, type Fields, type Message, type MessageGiven } from './
 
 export interface Patience {
   readonly timeoutMs?: number;
-  /** Whether the process stays alive for it; default true. */
+  /** Whether the pending call keeps the process alive. Defaults to true. */
   readonly isHeld?: boolean;
 }
 
 export type Transaction = MessageGiven<typeof TXN.request>;
 
 /**
- * The first attempt has this share of the time, at least half a second; then another member is asked, and has
- * somewhat longer. Etcd needs a second or two to elect a leader, and lets requests that the old one had taken
- * wait for seven.
+ * The first attempt gets this share of the timeout, but at least FIRST_MS. The next attempt goes to another
+ * member, and gets NEXT_SHARE times as long. Short attempts pay off because etcd elects a new leader in a
+ * second or two, but lets requests that the old leader had accepted wait for seven seconds.
  */
 const FIRST_SHARE = 0.05;
 const FIRST_MS = 500;
@@ -30,7 +33,9 @@ const PAUSE_MS_MAX = 500;
 export class EtcdClient {
   readonly keys: LogKeys;
   readonly timeoutMs: number;
-  /** Whether a plain read may be answered from an old state: see keysNow() and checkVersion(). */
+  /**
+   * Whether this version of etcd may serve a plain read from stale state. See keysNow() and checkVersion().
+   */
   mayReadOld = false;
   readonly #options: CheckedEtcdOptions;
   readonly #connections = new Map<Endpoint, GrpcConnection>();
@@ -39,7 +44,10 @@ export class EtcdClient {
   #endpoint: Endpoint;
   #token: Promise<string | undefined> | undefined;
   #isClosed = false;
-  /** What the last answer took. An etcd that is slow would only be slower if it was asked twice. */
+  /**
+   * The latency of the last response. Attempts get at least this long, since retries would slow etcd
+   * further.
+   */
   #answerMs = 0;
 
   constructor(options: CheckedEtcdOptions) {
@@ -49,7 +57,7 @@ export class EtcdClient {
     this.#endpoint = options.endpoints[0];
   }
 
-  /** Rejects with an EtcdFailure; its outcome is that of all attempts together. */
+  /** Calls `method`, with retries. Rejects with an EtcdFailure whose outcome covers all attempts. */
   async call<Request extends Fields, Answer extends Fields>(
     method: Method<Request, Answer>,
     request: MessageGiven<Request>,
@@ -88,14 +96,17 @@ export class EtcdClient {
     }
   }
 
-  /** `found`: the first key that each operation has read, in their order. */
+  /** Runs a transaction. `found` has one element per operation: the first key that it read, if any. */
   async transact(request: Transaction, patience?: Patience) {
     const { succeeded, header, responses } = await this.call(TXN, request, patience);
     const found = responses.map(({ range }) => range?.kvs[0]);
     return { succeeded, revision: header?.revision ?? 0, found };
   }
 
-  /** A call that sends one message and receives many, by the member that answers at present. */
+  /**
+   * Starts a server-streaming call on the current endpoint. Returns undefined if the call could not be
+   * sent.
+   */
   async open<Request extends Fields>(
     method: Method<Request, Fields>,
     request: MessageGiven<Request>,
@@ -116,11 +127,11 @@ export class EtcdClient {
     }
   }
 
-  /** Asks the other members first from now on. */
+  /** Records a failure of the endpoint, so that the other members are tried first. */
   avoid(endpoint: Endpoint): void {
     const { endpoints } = this.#options;
     this.#failedMs.set(endpoint, monotonicMs());
-    // The one whose last failure was longest ago, or that has never failed.
+    // Choose an endpoint that has never failed, or else the one whose last failure is the oldest.
     const failedMs = (one: Endpoint): number => this.#failedMs.get(one) ?? 0;
     this.#endpoint = endpoints.reduce((best, one) => (failedMs(one) < failedMs(best) ? one : best));
   }
@@ -129,7 +140,7 @@ export class EtcdClient {
     this.#token = undefined;
   }
 
-  /** Ends early when the client is closed. */
+  /** Waits for `ms` milliseconds, or until the client is closed. */
   pause(ms: number, isHeld: boolean): Promise<unknown> {
     return this.#closing.once(() => this.#isClosed, ms, isHeld);
   }
@@ -140,7 +151,7 @@ export class EtcdClient {
     this.#closing.look();
   }
 
-  /** Each endpoint has one try before the first pause. */
+  /** Returns the backoff after an attempt. Each endpoint is tried once before the first pause. */
   #pauseMs(attempt: number): number {
     const rounds = Math.floor(attempt / this.#options.endpoints.length);
     return rounds === 0 ? 0 : Math.min(PAUSE_MS * 2 ** (rounds - 1), PAUSE_MS_MAX);
@@ -160,7 +171,7 @@ export class EtcdClient {
     else if (failure.isOfMember) this.avoid(endpoint);
   }
 
-  /** A token, which all calls share for as long as etcd knows it. */
+  /** Returns the authentication token, which all calls share until etcd rejects it. */
   #login(): Promise<string | undefined> | undefined {
     const { login } = this.#options;
     if (login === undefined) return undefined;
@@ -168,7 +179,8 @@ export class EtcdClient {
     const token = this.call(AUTHENTICATE, login, { timeoutMs: this.timeoutMs / 2 }).then(
       (answer) => answer.token,
       (failure: EtcdFailure) => {
-        // A cluster without users serves every client; etcd's own clients go on without a token as well.
+        // A cluster without authentication serves every client. etcd's own clients also continue without a
+        // token.
         if (failure.message.includes('authentication is not enabled')) return undefined;
         if (this.#token === token) this.#token = undefined;
         throw failure.outcome === 'refused'
@@ -191,5 +203,5 @@ export class EtcdClient {
 
 function asFailure(error: unknown): EtcdFailure {
   if (error instanceof EtcdFailure) return error;
-  return new EtcdFailure('unknown', `an answer that is not understood: ${error}`, error);
+  return new EtcdFailure('unknown', `invalid response: ${error}`, error);
 }

@@ -1,4 +1,4 @@
-/** What may go wrong with a call, and what it says about the change that was asked for. */
+/** Classifies the failures of calls to etcd: whether to retry, and whether the change may have been made. */
 import { TangoError } from '../../../common/tango-error.ts';
 
 export const Status = {
@@ -10,7 +10,13 @@ export const Status = {
   UNAVAILABLE: 14,
 };
 
-/** 'unsent': it never left. 'refused': nothing was changed. 'unknown': it may have been, or still be. */
+/**
+ * What became of a failed request:
+ *
+ * - 'unsent': it was never sent.
+ * - 'refused': etcd rejected it, and changed nothing.
+ * - 'unknown': it may have taken effect, or may still take effect.
+ */
 type Outcome = 'unsent' | 'refused' | 'unknown';
 
 export class EtcdFailure extends Error {
@@ -26,19 +32,26 @@ export class EtcdFailure extends Error {
   }
 
   static answered(status: number, message: string): EtcdFailure {
-    // A server that does not know the service has not done anything either.
+    // A server that does not implement the service has not changed anything either.
     const isRefused = verdictOn(message) !== undefined || status === Status.UNIMPLEMENTED;
     return new EtcdFailure(isRefused ? 'refused' : 'unknown', message, undefined, status);
   }
 
-  /** Whether another attempt may end better. `hasLogin`: whether this process has a user's name. */
+  /**
+   * Returns whether a retry may succeed.
+   *
+   * @param hasLogin Whether this process has credentials.
+   */
   isPassing(hasLogin: boolean): boolean {
     if (this.outcome !== 'refused') return true;
     const verdict = this.#verdict;
     return verdict === 'elsewhere' || verdict === 'stale' || (verdict === 'login' && hasLogin);
   }
 
-  /** Tokens expire, and are forgotten by a member that starts anew; and users may be enabled at any time. */
+  /**
+   * Whether the client has to authenticate again. Tokens expire, a member forgets them when it restarts,
+   * and authentication can be enabled at any time.
+   */
   get needsToken(): boolean {
     return this.#verdict === 'login' || this.#verdict === 'stale';
   }
@@ -47,62 +60,74 @@ export class EtcdFailure extends Error {
     return this.outcome !== 'refused' || this.#verdict === 'elsewhere';
   }
 
-  /** etcd refuses every put until its operator has made room and disarmed the alarm. */
+  /**
+   * Whether etcd has reached its quota. It rejects puts until an operator frees space and disarms the
+   * alarm.
+   */
   get isOutOfSpace(): boolean {
     return this.message.includes('database space exceeded');
   }
 
-  /** `--max-request-bytes` or `--max-txn-ops` of etcd allow less at once. */
+  /** Whether the request exceeds etcd's `--max-request-bytes` or `--max-txn-ops`. */
   get isTooLarge(): boolean {
     return /request is too large|larger than max|too many operations/.test(this.message);
   }
 
-  /** No use in asking this endpoint again: it has another certificate, wants one, or does not speak gRPC. */
+  /**
+   * Whether retrying this endpoint is pointless: its certificate is not trusted, it rejects the client's
+   * certificate, or it does not speak gRPC.
+   */
   get isHopeless(): boolean {
     const { code = '' } = (this.cause ?? {}) as { code?: string };
     return this.outcome === 'unsent' && HOPELESS.test(code);
   }
 
-  /** For callers of the log: ERR_TIMEOUT if it is unknown whether anything was changed, and only then. */
+  /**
+   * Converts the failure to a public error. The code is ERR_TIMEOUT if and only if the outcome is unknown.
+   */
   toTangoError(): TangoError {
     const { message, outcome, cause = this } = this;
     if (cause instanceof TangoError && outcome !== 'unknown') return cause;
     if (outcome === 'unknown') {
-      const text = `etcd has not answered in time; a change may have been made, or still be: ${message}`;
+      const text = `etcd did not respond in time; a change may have been made, or may still be made: ${message}`;
       return new TangoError('ERR_TIMEOUT', text, { cause });
     }
     if (this.isOutOfSpace) {
       const text = 'etcd has reached its quota; compact it, defragment it, then disarm the alarm';
-      const why = 'It is compacted by itself unless that needs the role root';
+      const why = 'tangolog compacts etcd automatically unless that requires the role root';
       return new TangoError('ERR_DISK_FULL', `${text}. ${why}: ${message}`, { cause });
     }
     if (this.isTooLarge) {
-      const text = 'etcd takes less at once than an entry has: raise its --max-request-bytes';
+      const text =
+        'the entry exceeds the request size limit of etcd; raise its --max-request-bytes';
       return new TangoError('ERR_ENTRY_TOO_LARGE', `${text}: ${message}`, { cause });
     }
-    const what = outcome === 'unsent' ? 'etcd cannot be reached' : 'etcd has refused';
+    const what = outcome === 'unsent' ? 'etcd cannot be reached' : 'etcd rejected the request';
     return new TangoError('ERR_CLUSTER', `${what}: ${message}`, { cause });
   }
 }
 
-/** Codes of Node for certificates, and for a peer that does not speak HTTP/2. */
+/** Node's error codes for certificate problems, and for a peer that does not speak HTTP/2. */
 const HOPELESS =
   /^(ERR_SSL_|ERR_TLS_|ERR_HTTP2_ERROR|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_|INVALID_)/;
 
 /**
- * 'refused': nothing was changed, and the next attempt would end the same way. 'elsewhere': this member has
- * not done it; another one may, or this one later. 'login': the caller has to log in. 'stale': users or their
- * rights were changed meanwhile.
+ * Why etcd rejected a request. In each case nothing was changed.
+ *
+ * - 'refused': a retry would fail in the same way.
+ * - 'elsewhere': another member may accept the request, or this member may accept it later.
+ * - 'login': the client has to authenticate.
+ * - 'stale': users or permissions changed while the request was in progress.
  */
 type Verdict = 'refused' | 'elsewhere' | 'login' | 'stale';
 
 const PREFIX = 'etcdserver: ';
 
 /**
- * Every way in which etcd refuses what a log asks, from 3.4 on. The text decides, not the code of gRPC:
- * UNAVAILABLE is the answer of a member that has not looked at the request, and also of one whose leader died
- * after it had taken effect; some refusals come as UNKNOWN; and versions give the same text with different
- * codes.
+ * All messages with which etcd 3.4 and later rejects the requests of a log. Failures are classified by
+ * message because the gRPC status is ambiguous. UNAVAILABLE comes both from a member that has not processed
+ * the request and from a member whose leader died after the request took effect. Some rejections have the
+ * status UNKNOWN, and versions of etcd use different statuses for the same message.
  */
 const TEXTS: Readonly<Record<Verdict, readonly string[]>> = {
   refused: [
@@ -113,7 +138,8 @@ const TEXTS: Readonly<Record<Verdict, readonly string[]>> = {
     'invalid client api version',
     'mvcc: required revision has been compacted',
     'mvcc: required revision is a future revision',
-    // Also the answer to the put that has filled it: the caller has to look whether that was made.
+    // etcd also returns this for the put that filled it, so the caller must check whether the put took
+    // effect.
     'mvcc: database space exceeded',
     'requested lease not found',
     'lease already exists',
@@ -140,23 +166,31 @@ const TEXTS: Readonly<Record<Verdict, readonly string[]>> = {
 };
 
 const VERDICTS = new Map<string, Verdict>([
-  // From the raft library, when there is no leader to take it.
+  // From the Raft library, when there is no leader to accept the proposal.
   ['raft proposal dropped', 'elsewhere'],
   ...Object.entries(TEXTS).flatMap(([verdict, texts]) =>
     texts.map((text) => [PREFIX + text, verdict as Verdict] as const),
   ),
 ]);
 
-/** What follows from the text; undefined: the change may have been made, or still be (timeouts, say). */
+/**
+ * Classifies an error message. Returns undefined if the change may have been made or may still be made, as
+ * after a timeout.
+ */
 function verdictOn(text: string): Verdict | undefined {
-  // From the gRPC library, before etcd sees the request. It ends in two sizes.
+  // From the gRPC library, before etcd sees the request. The message ends with two sizes that vary.
   if (text.startsWith('grpc: received message larger than max')) return 'refused';
   return VERDICTS.get(text);
 }
 
-/** `mayBeMade`: the change may have taken effect before the process's lease ended. */
+/**
+ * Returns the failure for a change that was in flight when the process's lease expired.
+ *
+ * @param mayBeMade Whether the change may have taken effect before the lease expired.
+ */
 export function lapsedFailure(mayBeMade: boolean): EtcdFailure {
-  const text = 'the other processes have taken this one for dead, since etcd had not heard of it';
+  const text =
+    'the lease of this process in etcd expired, and the other processes consider it dead';
   const cause = new TangoError('ERR_SESSION_EXPIRED', text);
   return new EtcdFailure(mayBeMade ? 'unknown' : 'refused', text, cause);
 }

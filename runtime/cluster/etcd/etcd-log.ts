@@ -1,4 +1,4 @@
-/** A log that several processes share through an etcd cluster. runtime/cluster/README.md has the protocol. */
+/** Implements ClusterLog with an etcd cluster. runtime/cluster/README.md describes the protocol. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type {
@@ -20,24 +20,30 @@ import { checkVersion, enterPrefix, FORMAT, readMeta, type ShapeCheck } from './
 import { SharedRead } from './shared-read.ts';
 import { Trimmer } from './trimmer.ts';
 
-/** 1.5 MiB is the most that a member takes by default; names and comparisons need some of it. */
+/** By default etcd accepts requests of up to 1.5 MiB. Part of that is left for keys and comparisons. */
 const BATCH_BYTES_MAX = 1.5 * 1024 * 1024 - 64 * 1024;
 const CLOSE_MS = 1000;
 const TAKE_BACK_MS = 1000;
 
 export interface ClusterOptions {
   readonly etcd: EtcdOptions;
-  /** A process that etcd has not heard of for so long is taken for dead. Rounded up, to 2 s at least. */
+  /**
+   * A process is considered dead if etcd has not heard from it for this long. etcd rounds the value up to
+   * whole seconds, and to at least 2 s by default.
+   */
   readonly sessionTimeoutMs: number;
 }
 
 export interface Joined {
-  /** For openClusterLog(), in any thread, before the session is over. */
+  /** The process number. Any thread can pass it to openClusterLog() before the session times out. */
   readonly process: number;
   readonly shape: ClusterShape;
 }
 
-/** If there is no log yet, it begins as `first` says; else see enterPrefix() for what is `given`. */
+/**
+ * Joins the log and reserves a process number. If there is no log yet, creates one with the sizes in
+ * `first`. See enterPrefix() for how `given` is applied to an existing log.
+ */
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   first: ClusterShape,
@@ -63,7 +69,7 @@ export function openClusterLog(
     if (meta.format < FORMAT) {
       throw new EtcdFailure(
         'refused',
-        'etcd was restored to an earlier format: open the log again',
+        'etcd was restored to a log of an earlier format; open the log again',
       );
     }
     await checkVersion(client);
@@ -72,7 +78,10 @@ export function openClusterLog(
   });
 }
 
-/** Copies a log into etcd, unless it is there: see CopiedLog. If it rejects, that never becomes the log. */
+/**
+ * Copies a log into etcd, unless it has already been copied: see CopiedLog. If the call rejects, the copy
+ * never becomes the log.
+ */
 export function copyLog(
   etcd: EtcdOptions,
   name: string,
@@ -84,17 +93,17 @@ export function copyLog(
       log = await CopiedLog.begin(client, name);
       if (log !== undefined) await copy(log);
     } catch (error) {
-      // What is left there is only in the way of a new log.
+      // The partial copy is useless, and would keep a new log from being created under the prefix.
       await log?.takeBack({ timeoutMs: TAKE_BACK_MS }).catch(() => {});
       if (!(error instanceof EtcdFailure) || error.outcome !== 'unknown') throw error;
-      const text = `the log has not moved, since etcd has not answered in time: ${error.message}`;
+      const text = `the log was not migrated because etcd did not respond in time: ${error.message}`;
       throw new TangoError('ERR_TIMEOUT', text, { cause: error });
     }
     client.close();
   });
 }
 
-/** `use` closes the client when it is done with it; if `use` fails, it is closed here. */
+/** Calls `use` with a new client. If `use` fails, the client is closed here. Otherwise `use` owns it. */
 async function withClient<T>(etcd: EtcdOptions, use: (one: EtcdClient) => Promise<T>): Promise<T> {
   const client = new EtcdClient(checkEtcdOptions(etcd));
   return use(client).catch((error: unknown) => {
@@ -138,7 +147,7 @@ class EtcdLog implements ClusterLog {
         await this.#follower.reach(mark, this.#client.timeoutMs, false);
       },
       lapsed: () => {
-        // All that the process had appended has arrived, so the rest never will.
+        // Every successful append of this process has been delivered, so the remaining appends have failed.
         const { expected } = this.#follower;
         for (const append of expected.values()) append.end(lapsedFailure(append.mayBePassed));
         expected.clear();
@@ -162,7 +171,10 @@ class EtcdLog implements ClusterLog {
     return this.#follower.position;
   }
 
-  /** However much there is to read: it is too late only when nothing has come for so long. */
+  /**
+   * Waits until the follower has reached the mark. Times out only if the follower makes no progress for a
+   * whole timeout, so a long log can take any time to read.
+   */
   async #reach(mark: Mark): Promise<void> {
     for (;;) {
       const { position } = this.#follower;

@@ -1,4 +1,4 @@
-/** What goes over the wire: of etcd's v3 services the calls, messages and fields that a log needs. */
+/** The subset of etcd's v3 gRPC API that a log uses: methods, messages and field numbers. */
 import {
   bool,
   bytes,
@@ -16,7 +16,7 @@ export const KEY_VALUE = {
   key: text(1),
   createRevision: int(2),
   modRevision: int(3),
-  /** Counts the puts since the key was created, that one included. */
+  /** The number of puts since the key was created, including the put that created it. */
   version: int(4),
   value: bytes(5),
   lease: int(6),
@@ -32,9 +32,9 @@ const FOUND = { header: message(1, HEADER), kvs: messages(2, KEY_VALUE), more: b
 const PUT = { key: text(1), value: bytes(2), lease: int(3) };
 const DELETE = { key: text(1), rangeEnd: text(2) };
 
-/** `target` of a comparison, and the field that goes with it. */
+/** The values of a comparison's `target`, which selects the field that is compared. */
 export const Target = { VERSION: 0, CREATE: 1, MOD: 2 } as const;
-/** All comparisons are for equality. */
+/** The `result` field is omitted, so every comparison tests for equality. */
 const COMPARE = {
   target: int(2),
   key: text(3),

@@ -1,4 +1,6 @@
-/** What `etcd` of `open` accepts, with defaults and checks. Nothing is sent before all of it is right. */
+/**
+ * The `etcd` option of open(), with its defaults and validation. Nothing is sent until all of it is valid.
+ */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
@@ -7,18 +9,38 @@ import { refuseDeno } from '../../../common/other-runtimes.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 
 export interface EtcdOptions {
-  /** Members of the cluster, 1 … 64, as `host:port` or as URLs; `https://` means TLS. */
+  /**
+   * The addresses of 1 to 64 members of the cluster, as `host:port` or as URLs. An `https://` URL uses TLS.
+   */
   readonly endpoints: readonly string[];
-  /** All keys of the log begin with it and a slash. One log per prefix, and nothing else under it. */
+  /**
+   * The key prefix of the log: all of its keys begin with the prefix and a slash. Each log needs its own
+   * prefix, and no other keys may be stored under it.
+   */
   readonly prefix: string;
-  /** Certificates of the members' authorities, as PEM or the path of a file. Default: those of Node. */
+  /**
+   * The CA certificates that the members' certificates are verified against, as PEM text or the path of a
+   * PEM file.
+   *
+   * @default Node's trusted CA certificates
+   */
   readonly ca?: string | undefined;
-  /** This process's certificate and its key, as PEM or the paths of files, if the cluster wants one. */
+  /**
+   * The client certificate, as PEM text or the path of a PEM file, if the cluster requires one. Needs
+   * `key`.
+   */
   readonly cert?: string | undefined;
+  /** The private key of `cert`, as PEM text or the path of a PEM file. */
   readonly key?: string | undefined;
+  /** The name of the etcd user, if the cluster requires authentication. Needs `password`. */
   readonly user?: string | undefined;
+  /** The password of `user`. */
   readonly password?: string | undefined;
-  /** An operation that the cluster has not answered by then fails; 100 … 3,600,000; default 10,000. */
+  /**
+   * How long an operation waits for the cluster before it fails, from 100 to 3,600,000 milliseconds.
+   *
+   * @default 10000
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -40,9 +62,10 @@ const KEYS = ['endpoints', 'prefix', 'ca', 'cert', 'key', 'user', 'password', 't
 const ENDPOINTS_MAX = 64;
 const PREFIX_BYTES_MAX = 512;
 
-/** Throws ERR_INVALID_ARGUMENT with the option's name, its value and what is allowed. */
+/** Validates the options, and reads the certificate files. Throws ERR_INVALID_ARGUMENT. */
 export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
-  // The gateway tells the other threads by monotonicMs() until when the lease holds.
+  // The gateway shares the lease's expiry with other threads as a monotonicMs() time, so they need one
+  // clock.
   refuseDeno('a log in etcd', 'the threads of Deno have no common clock');
   if (typeof options !== 'object' || options === null) throw invalid('etcd', options, 'an object');
   checkKeys('etcd', options, KEYS);
@@ -66,7 +89,7 @@ function checkEndpoints(endpoints: unknown, tls: TlsFiles): Endpoint[] {
 function checkEndpoint(endpoint: unknown, tls: TlsFiles): Endpoint {
   const hasTls = Object.keys(tls).length > 0;
   const refuse = (expected: string): TangoError => invalid('etcd.endpoints', endpoint, expected);
-  const format = 'host:port, http://host:port or https://host:port each';
+  const format = 'addresses of the form host:port, http://host:port or https://host:port';
   if (typeof endpoint !== 'string') throw refuse(format);
   const isUrl = /^https?:\/\//i.test(endpoint);
   if (!isUrl && !/:\d+$/.test(endpoint)) throw refuse(format);
@@ -74,14 +97,14 @@ function checkEndpoint(endpoint: unknown, tls: TlsFiles): Endpoint {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || `${url.origin}/` !== url.href) throw refuse(format);
   const isSecure = url.protocol === 'https:';
-  if (hasTls && !isSecure) throw refuse('https:// where ca, cert or key is given');
+  if (hasTls && !isSecure) throw refuse('https:// URLs if ca, cert or key is given');
   return { url: url.origin, tls: isSecure ? tls : {} };
 }
 
 function checkPrefix(prefix: unknown): string {
   const isText = typeof prefix === 'string' && prefix !== '' && !prefix.endsWith('/');
   const bytes = Buffer.from(isText ? prefix : '');
-  // Half of a character is not kept as it is.
+  // A lone surrogate would not survive encoding as UTF-8.
   if (!isText || bytes.length > PREFIX_BYTES_MAX || bytes.toString() !== prefix) {
     const expected = `a string of 1 to ${PREFIX_BYTES_MAX} bytes that does not end in a slash`;
     throw invalid('etcd.prefix', prefix, expected);
@@ -92,11 +115,14 @@ function checkPrefix(prefix: unknown): string {
 function checkLogin({ user, password }: EtcdOptions): CheckedEtcdOptions['login'] {
   if (user === undefined && password === undefined) return undefined;
   if (typeof user !== 'string' || user === '') {
-    throw invalid('etcd.user', user, 'a string that is not empty, with etcd.password');
+    throw invalid('etcd.user', user, 'a non-empty string if etcd.password is given');
   }
-  // The message does not show the value.
+  // invalid() is not used here because it would put the password into the message.
   if (typeof password !== 'string') {
-    throw new TangoError('ERR_INVALID_ARGUMENT', 'etcd.password must be a string, with etcd.user');
+    throw new TangoError(
+      'ERR_INVALID_ARGUMENT',
+      'etcd.password must be a string if etcd.user is given',
+    );
   }
   return { name: user, password };
 }
@@ -104,7 +130,7 @@ function checkLogin({ user, password }: EtcdOptions): CheckedEtcdOptions['login'
 function checkTls({ ca, cert, key }: EtcdOptions): TlsFiles {
   if ((cert === undefined) !== (key === undefined)) {
     const [name, other] = cert === undefined ? ['key', 'cert'] : ['cert', 'key'];
-    throw new TangoError('ERR_INVALID_ARGUMENT', `etcd.${name} goes with etcd.${other}`);
+    throw new TangoError('ERR_INVALID_ARGUMENT', `etcd.${name} requires etcd.${other}`);
   }
   const given = Object.entries({ ca, cert, key }).filter(([, value]) => value !== undefined);
   const tls: TlsFiles = Object.fromEntries(given.map(([name, value]) => [name, pem(name, value)]));
@@ -114,15 +140,18 @@ function checkTls({ ca, cert, key }: EtcdOptions): TlsFiles {
     createSecureContext(tls);
   } catch (cause) {
     const names = Object.keys(tls).join(', ');
-    const text = `etcd has certificates or keys that cannot be used: options=${names}`;
+    const text = `the TLS certificates or key for etcd are invalid: options=${names}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   }
   return tls;
 }
 
-/** Keys are never shown. */
+/**
+ * Returns `value` if it is PEM text, or else the contents of the file that it names. Errors never show PEM
+ * text.
+ */
 function pem(name: string, value: unknown): string {
-  const what = `etcd.${name} must be PEM or the path of a file with it`;
+  const what = `etcd.${name} must be PEM text or the path of a PEM file`;
   if (typeof value !== 'string') throw new TangoError('ERR_INVALID_ARGUMENT', what);
   if (value.includes('-----BEGIN ')) return value;
   try {

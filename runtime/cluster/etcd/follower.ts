@@ -1,11 +1,10 @@
 /**
- * Follows the log: reads what is there, then watches what comes, and begins anew whenever a watch ends or
- * may have missed something.
+ * Delivers the log in etcd to a ClusterListener. The follower reads the existing keys and then watches for
+ * changes. It reads the keys again whenever the watch ends or may have missed an event.
  *
- * A watch of etcd may skip events without a word: before 3.4.31 and 3.5.13 one that was slow while its next
- * revision was compacted (etcd's issue 17529). One batch less, and all positions from there on would be
- * wrong. So each append also puts the key `head`, whose version thereby counts the batches, and a follower
- * sees whether it has them all.
+ * An etcd watch can skip events silently: before 3.4.31 and 3.5.13, a slow watch did so if its next
+ * revision was compacted (etcd issue 17529). One missing batch would shift all later positions. Each append
+ * therefore also puts the key `head`. Its version counts the batches, so the follower can detect a gap.
  */
 import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -33,57 +32,67 @@ import { decode } from './protobuf.ts';
 
 export interface Place {
   readonly revision: number;
-  /** One past its last entry. */
+  /** One past the position of the batch's last entry. */
   readonly end: Position;
-  /** Which one it is, of all that there have ever been; from 1. */
+  /** The batch's ordinal among all batches ever appended, starting at 1. */
   readonly number: number;
 }
 
-/** A batch that this process appends, and has not seen in the log yet. */
+/** A batch that this process is appending, and has not yet seen in the log. */
 export interface OwnAppend {
   readonly own: OwnBatch;
-  /** The caller knows how it ended. After a failure the batch may still come. */
+  /** Whether the caller has received a result. After a failure, the batch may still arrive. */
   isOver: boolean;
-  /** Batches were trimmed that this process has not seen: this may be one of them. */
+  /** Whether batches were trimmed before this process saw them. This batch may have been one of them. */
   mayBePassed: boolean;
   end(result: Position | EtcdFailure): void;
 }
 
-/** What the log itself has to know. `revision`: at which these processes were alive. */
+/**
+ * Receives the events that EtcdLog itself needs. `revision` is the revision at which the processes were
+ * alive.
+ */
 interface Observer {
   saw(alive: ReadonlyMap<number, string>, revision: number): void;
   ended(): void;
 }
 
-/** Etcd has what a caller waits for, and nothing comes for so long: another member may do better. */
+/**
+ * If a caller is waiting for data that etcd has, and the watch is silent for this long, try another member.
+ */
 const STALL_MS = 500;
-/** After such a silence, the follower asks whether there was nothing to hear. */
+/** After this long without an event, the follower checks that the watch has not missed anything. */
 const QUIET_MS = 5000;
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 2000;
 const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 
-/** A watch has left something out, or what was to be read has been trimmed: the follower begins anew. */
+/**
+ * Makes the follower read the keys again: the watch skipped an event, or a batch was trimmed during a read.
+ */
 class Missed extends Error {}
 
 export class Follower {
   places = new Map<string, Place>();
-  /** By key. */
+  /** The appends of this process that have not been seen in the log yet, by batch key. */
   readonly expected = new Map<string, OwnAppend>();
   readonly #client: EtcdClient;
   readonly #waiters = new Conditions();
   readonly #observer: Observer | undefined;
   readonly #stopping = new AbortController();
   #listener!: ClusterListener;
-  /** The listener has every batch that ends there or below. */
+  /** The listener already has every batch that ends at or below this position. */
   #from: Position = 0;
-  /** What the listener has got, or has skipped. */
+  /** The prefix of the log that has been delivered to the listener or skipped. */
   #past: Past = { base: NO_BASE, batches: 0, position: 0, key: undefined, revision: 0 };
-  /** What `head` says about the batch that comes with it. */
+  /** The last put of `head`, which gives the number of the batch with the same revision. */
   #announced = { revision: 0, number: 0 };
   #alive: ReadonlyMap<number, string> | undefined;
   #heardMs = 0;
-  /** Set while there is a watch. `isSilent`: its member should have sent something, and is avoided. */
+  /**
+   * Cancels the watch, and is set only while there is one. If `isSilent`, the member failed to send an
+   * expected event, and the client switches to another member.
+   */
   #endWatch: ((isSilent?: boolean) => void) | undefined;
   #looksForStall = false;
 
@@ -92,7 +101,7 @@ export class Follower {
     this.#client = client;
   }
 
-  /** One past the last entry that the listener has got. */
+  /** One past the last entry that the listener has received. */
   get position(): Position {
     return this.#past.position;
   }
@@ -101,7 +110,10 @@ export class Follower {
     return this.#past.base;
   }
 
-  /** What every change of the log requires: it holds unless etcd was restored to another past. */
+  /**
+   * The comparisons that guard every change to the log. They fail if the log has been trimmed since the
+   * follower last saw its base, or if etcd was restored to a different history.
+   */
   get holds(): Comparison[] {
     const { base: key } = this.#client.keys;
     const { base, batches, key: last, revision } = this.#past;
@@ -110,7 +122,9 @@ export class Follower {
     return [begins, { target: Target.CREATE, key: last, createRevision: revision }];
   }
 
-  /** How far the log has come by now. Rejects if it does not go on from what was told here. */
+  /**
+   * Reads the current end of the log. Rejects if the log is not a continuation of what has been delivered.
+   */
   async readMark(patience: Patience): Promise<Mark> {
     const { batches, base } = this.#past;
     const mark = await readMark(this.#client, patience);
@@ -120,12 +134,12 @@ export class Follower {
   }
 
   anotherPast(): TangoError {
-    const why = 'it was restored from a snapshot, or another cluster answers';
-    const text = `etcd does not have what this process has read from it: ${why}. Open the log again`;
+    const why = 'it was restored from a snapshot, or a different cluster is responding';
+    const text = `etcd no longer has data that this process has read: ${why}. Open the log again`;
     return new TangoError('ERR_CLUSTER', `${text}: prefix=${this.#client.keys.prefix}`);
   }
 
-  /** `from`: as ClusterLog.follow has it. */
+  /** Starts following. See ClusterLog.follow() for `from`. */
   start(listener: ClusterListener, from: Position = 0): void {
     this.#listener = listener;
     this.#from = from;
@@ -133,19 +147,23 @@ export class Follower {
     void this.#lookWhenQuiet();
   }
 
-  /** Resolves once all up to the mark was told. By count: a watch may skip batches and go on. */
+  /**
+   * Resolves once everything up to the mark has been delivered. It compares batch counts rather than
+   * revisions, because a watch may skip batches and continue.
+   */
   async reach(mark: Mark, timeoutMs: number, isHeld = true): Promise<void> {
     const reached = this.#waiters.once(() => this.#has(mark), timeoutMs, isHeld);
     if (!this.#looksForStall) void this.#lookForStall();
     if (await reached) return;
-    throw new EtcdFailure('unknown', 'etcd has it, but it has not come back in time');
+    throw new EtcdFailure('unknown', 'etcd has the data, but did not deliver it in time');
   }
 
   /**
-   * This process has appended the batch, the `number`-th of all. If those before were told, it is told at
-   * once, since the watch needs longer than the answer; the watch's own event is recognised by its revision.
-   * A trim or an end that the watch still has to bring may as well come after the batch. While the log is
-   * being read, the reading tells the batch.
+   * Reports that this process has appended batch number `number`. If all earlier batches have been
+   * delivered, the batch is delivered at once, because the response arrives sooner than the watch event.
+   * The event is later recognized by its revision, and ignored. It does no harm if a pending trim or
+   * deletion is delivered after the batch. If there is no watch, the follower is reading the keys, and that
+   * read delivers the batch.
    */
   appended(key: string, revision: number, number: number, bytes: Uint8Array): void {
     const batch = this.#client.keys.batchOf(key);
@@ -154,7 +172,7 @@ export class Follower {
     this.#tell(batch, revision, bytes);
   }
 
-  /** The listener gets nothing more; waiting calls reject with `error`. */
+  /** Stops delivering events. Waiting calls reject with `error`. */
   stop(error: Error): void {
     this.#stopping.abort();
     this.#endWatch?.();
@@ -170,7 +188,7 @@ export class Follower {
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof TangoError) return this.#end(error);
-        // Any other error is a mistake, here or in the listener.
+        // Any other error is a bug in the follower or in the listener.
         if (!(error instanceof Missed || error instanceof EtcdFailure)) throw error;
       }
       if (this.#heardMs > sinceMs) failures = 0;
@@ -178,7 +196,7 @@ export class Follower {
     }
   }
 
-  /** Tells everything up to the revision that it returns. */
+  /** Reads the log's keys, and delivers what the listener lacks. Returns the revision that was read. */
   async #catchUp(): Promise<number> {
     const isFirst = this.#alive === undefined;
     const known = isFirst ? undefined : this.#past.batches;
@@ -189,7 +207,7 @@ export class Follower {
     this.#tellProcesses(alive, revision);
     if (raisedLimit !== undefined) this.#listener.limitRaised(raisedLimit);
     this.#rebase(base, true);
-    // The log does go on from there, so this is an answer from before.
+    // The history has been checked above, so a lower count means that the response was stale.
     if (batches < this.#past.batches) throw new Missed();
     if (kept !== undefined) await this.#tellMissing(kept, batches);
     return revision;
@@ -200,7 +218,7 @@ export class Follower {
     this.#keepPlaces(kept.slice(0, kept.length - missing.length));
     if (this.#past.batches + missing.length !== batches) {
       const text = `batches=${batches - this.#past.batches} found=${missing.length}`;
-      throw new TangoError('ERR_CORRUPT', `etcd has lost a part of the log: ${text}`);
+      throw new TangoError('ERR_CORRUPT', `batches of the log are missing in etcd: ${text}`);
     }
     while (missing.length > 0 && this.#past.position + missing[0].entries <= this.#from) {
       const next = missing.shift()!;
@@ -217,7 +235,10 @@ export class Follower {
     if (!(await goesOnFrom(this.#client, this.#past))) throw this.anotherPast();
   }
 
-  /** `told`: or trimmed, since a process that dies in the middle of a trim has not deleted all of them. */
+  /**
+   * Rebuilds `places` from the batches that are still in etcd and need no delivery. They include trimmed
+   * batches that were left behind by a process that died in the middle of a trim.
+   */
   #keepPlaces(told: readonly KeptBatch[]): void {
     const known = this.places;
     this.places = new Map();
@@ -227,7 +248,7 @@ export class Follower {
     }
   }
 
-  /** Watches the log's keys. Rejects unless the watch was ended here. */
+  /** Watches the log's keys. Resolves if the follower cancels the watch, and rejects if it ends otherwise. */
   #follow(startRevision: number): Promise<void> {
     return new Promise((resolve, reject) => {
       let stream: GrpcStream | undefined;
@@ -251,8 +272,8 @@ export class Follower {
           end(error);
         }
       };
-      const ended = (failure = new EtcdFailure('unknown', 'the watch has ended')) => end(failure);
-      // Without fragments, a thousand batches may come in one message.
+      const ended = (failure = new EtcdFailure('unknown', 'the watch ended')) => end(failure);
+      // Without `fragment`, etcd may send a thousand batches in one message.
       const create = { ...this.#client.keys.followed, startRevision, fragment: true };
       void this.#client.open(WATCH_KEYS, { create }, { message, ended }).then((opened) => {
         stream = opened;
@@ -264,12 +285,12 @@ export class Follower {
   #hearAll(bytes: Buffer, startRevision: number): void {
     const { canceled, cancelReason, events } = decode(WATCH_KEYS.answer, bytes);
     if (canceled) {
-      // Etcd treats a token that has expired as a user without rights.
+      // The token may have expired: etcd reports that as a lack of permission.
       this.#client.forgetToken();
       throw new EtcdFailure('refused', `watch cancelled: ${cancelReason}`);
     }
     for (const { type, kv } of events) {
-      // A member that is behind may send earlier events.
+      // A lagging member may send events from before the start revision.
       if (kv && kv.modRevision >= startRevision) this.#hear(kv, type === EventType.DELETE);
     }
   }
@@ -330,7 +351,12 @@ export class Follower {
     this.#observer?.saw(alive, revision);
   }
 
-  /** `mayPass`: what was trimmed unseen cannot be read any more. */
+  /**
+   * Applies a new base, and reports the trim to the listener.
+   *
+   * @param mayPass Whether the base may skip batches that have not been delivered. This is true only when
+   *   the keys have been read, which proves that those batches are gone.
+   */
   #rebase(base: KnownBase | undefined, mayPass: boolean): void {
     const known = this.#past.base;
     const isOther = known.createRevision > 0 && base?.createRevision !== known.createRevision;
@@ -339,12 +365,12 @@ export class Follower {
       throw new TangoError('ERR_CLUSTER', text);
     }
     if (base.modRevision <= known.modRevision) return;
-    // A log may also begin above 0 without any batch before.
+    // A migrated log may start above position 0 although no batch has been trimmed.
     const isUnseen = base.batches > this.#past.batches || base.position > this.#past.position;
     if (isUnseen && !mayPass) throw new Missed();
     for (const [key, append] of this.expected) {
       append.mayBePassed ||= isUnseen;
-      // An append that has failed required the old base, so its batch cannot come any more.
+      // A failed append was conditional on the old base, so its batch can no longer arrive.
       if (append.isOver) this.expected.delete(key);
     }
     if (isUnseen) {
@@ -378,7 +404,10 @@ export class Follower {
     this.#looksForStall = false;
   }
 
-  /** A member that stands still, or is cut off from the others, is as silent as one without news. */
+  /**
+   * Checks a silent watch periodically. Silence can mean that nothing has happened, but also that the
+   * member has stalled or is partitioned from the others.
+   */
   async #lookWhenQuiet(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {

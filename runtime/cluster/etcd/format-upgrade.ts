@@ -1,10 +1,10 @@
 /**
  * Upgrades a log in etcd from format 1, in one transaction (docs/operations/etcd.md#upgrading).
  *
- * Processes of format 1 read `meta` only when they join, so a new number there does not stop those that run.
- * The upgrade is therefore refused while any of them lives. One that has lost its lease, or is in the middle
- * of joining, is stopped by the renaming of the base: it finds the log deleted, and ends before it reads a
- * later batch.
+ * Processes of format 1 read `meta` only when they join, so a new format number does not stop running
+ * processes. The upgrade is therefore rejected while any such process is alive. A process that has lost its
+ * lease, or is still joining, is stopped by the renaming of the base key: the log appears deleted to it,
+ * and it stops before it reads a later batch.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Found } from './catch-up.ts';
@@ -13,8 +13,9 @@ import { Target } from './etcd-messages.ts';
 import { type Base, encodeMeta, fromValue, type Meta, toValue } from './log-keys.ts';
 
 /**
- * Does nothing if `meta` no longer has `metaRevision`, or the log was trimmed meanwhile: the caller reads
- * `meta` again. Throws ERR_UNSUPPORTED while processes of format 1 have the log open.
+ * Performs the upgrade. Does nothing if `meta` no longer has `metaRevision`, or if the log was trimmed in
+ * the meantime; the caller then reads `meta` again. Throws ERR_UNSUPPORTED while processes of format 1 have
+ * the log open.
  */
 export async function upgradeFormat(
   client: EtcdClient,
@@ -46,8 +47,9 @@ export async function upgradeFormat(
 }
 
 /**
- * A watch can miss events (follower.ts). So the upgrade also counts as a batch that is trimmed: a
- * follower that has missed it finds a gap before the next batch, and reads the keys again.
+ * Returns the operations that rename the base key. Because a watch can miss events (see follower.ts), the
+ * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
+ * and reads the keys again.
  */
 function renaming({ keys }: EtcdClient, { value }: Found) {
   const base = fromValue<Base>(value);

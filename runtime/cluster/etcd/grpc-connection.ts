@@ -1,9 +1,9 @@
 /**
- * A connection to one member of an etcd cluster, over which it is called by gRPC: a message is a stream of
- * HTTP/2, with five bytes in front of it, and ends with a status.
+ * A minimal gRPC connection to one member of an etcd cluster. Each call is an HTTP/2 stream that carries
+ * messages with a five-byte prefix, and ends with a status.
  *
- * It never keeps the process alive. (A connection of @grpc/grpc-js does for as long as it has a call, and a
- * watch is a call without end.)
+ * The connection never keeps the process alive. A @grpc/grpc-js connection does so while any call is open,
+ * and a watch is a call that never ends.
  */
 import * as http2 from 'node:http2';
 import querystring from 'node:querystring';
@@ -11,9 +11,12 @@ import { clearTimeout, monotonicMs, setTimeout } from '../../../shared-memory/re
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import type { Endpoint } from './etcd-options.ts';
 
-/** How much a member may send ahead of what has been read. The default, 64 KiB, is less than a batch. */
+/** The HTTP/2 flow-control window. The default of 64 KiB is smaller than a batch. */
 const WINDOW_BYTES = 8 * 1024 * 1024;
-/** In megabytes. Beyond that, Node resets streams or stands still. The default is less than the batches. */
+/**
+ * The memory limit of the HTTP/2 session, in megabytes. Above the limit, Node resets streams or stalls. The
+ * default is too small for the batches in flight.
+ */
 const MEMORY_MB_MAX = 1000;
 const FRAME_HEAD_BYTES = 5;
 const SILENCE_MS = 1000;
@@ -24,7 +27,7 @@ export interface CallOptions {
   readonly timeoutMs: number;
 }
 
-/** Called in order; `ended` once, and nothing after it. */
+/** Receives the messages of a call, in order. `ended` is called exactly once, and last. */
 export interface StreamListener {
   message(bytes: Buffer): void;
   ended(failure: EtcdFailure | undefined): void;
@@ -32,7 +35,7 @@ export interface StreamListener {
 
 export interface GrpcStream {
   readonly endpoint: Endpoint;
-  /** The listener hears nothing more. */
+  /** Cancels the call. The listener is not called again. */
   cancel(): void;
 }
 
@@ -41,7 +44,7 @@ export class GrpcConnection {
   readonly #session: http2.ClientHttp2Session;
   readonly #ready: Promise<void>;
   #failure: unknown;
-  /** Since when a call has waited and nothing has come. */
+  /** When a call started waiting, if nothing has been received since then. */
   #silentSinceMs: number | undefined;
 
   constructor(endpoint: Endpoint) {
@@ -55,11 +58,11 @@ export class GrpcConnection {
     this.#session.on('error', (error) => {
       this.#failure ??= error;
     });
-    // A member that shuts down says so: new calls go elsewhere.
+    // A member sends GOAWAY when it shuts down. Closing the session sends new calls to another connection.
     this.#session.on('goaway', () => this.#session.close());
     this.#ready = new Promise((resolve, reject) => {
       this.#session.once('connect', () => {
-        // The event comes late: the session may have been closed by then.
+        // The event is emitted asynchronously, so the session may already be closed.
         if (!this.isClosed) this.#session.setLocalWindowSize(WINDOW_BYTES);
         resolve();
       });
@@ -72,7 +75,7 @@ export class GrpcConnection {
     return this.#session.closed || this.#session.destroyed;
   }
 
-  /** One message there, one back. Rejects with an EtcdFailure. */
+  /** Makes a unary call. Rejects with an EtcdFailure. */
   call(path: string, request: Buffer, options: CallOptions): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       this.#silentSinceMs ??= monotonicMs();
@@ -81,7 +84,7 @@ export class GrpcConnection {
       let stream: GrpcStream | undefined;
       const timer = setTimeout(() => {
         isLate = true;
-        const text = `no answer within ${Math.round(options.timeoutMs)} ms`;
+        const text = `no response within ${Math.round(options.timeoutMs)} ms`;
         reject(new EtcdFailure(stream === undefined ? 'unsent' : 'unknown', text));
         stream?.cancel();
         this.#closeIfSilent();
@@ -91,12 +94,12 @@ export class GrpcConnection {
         clearTimeout(timer);
         if (failure !== undefined) reject(failure);
         else if (answer !== undefined) resolve(answer);
-        else reject(new EtcdFailure('unknown', 'an answer without content'));
+        else reject(new EtcdFailure('unknown', 'empty response'));
       };
       const listener = { message: (bytes: Buffer) => void (answer = bytes), ended };
       this.#ready
         .then(() => {
-          // What counts as not sent must not be sent later.
+          // The call has already been reported as unsent, so it must not be sent now.
           if (isLate) return;
           stream = this.#send(path, request, options.token, listener, true);
         })
@@ -104,7 +107,7 @@ export class GrpcConnection {
     });
   }
 
-  /** A call that sends one message and receives many. Rejects if it was not sent. */
+  /** Starts a server-streaming call. Rejects if the request was not sent. */
   async open(
     path: string,
     request: Buffer,
@@ -132,7 +135,7 @@ export class GrpcConnection {
       ':path': path,
       'content-type': 'application/grpc',
       te: 'trailers',
-      // Else a member that has lost its leader keeps a watch open on which nothing comes.
+      // Without this header, a member that has lost its leader keeps a watch open but sends nothing.
       hasleader: 'true',
       ...(token === undefined ? {} : { token }),
     };
@@ -152,11 +155,14 @@ export class GrpcConnection {
     }
   }
 
-  /** A member that stands still, or a network that drops everything: other calls need not wait for it. */
+  /**
+   * Closes the connection if the member has stalled or the network drops all packets, so that other calls
+   * fail early.
+   */
   #closeIfSilent(): void {
     const sinceMs = this.#silentSinceMs;
     if (sinceMs === undefined || monotonicMs() - sinceMs < SILENCE_MS) return;
-    this.close(`no sign of life for ${SILENCE_MS} ms`);
+    this.close(`no data received for ${SILENCE_MS} ms`);
   }
 
   #unsent(text: string, cause = this.#failure): EtcdFailure {
@@ -164,7 +170,10 @@ export class GrpcConnection {
   }
 }
 
-/** Passes on the messages of a stream, and how it ends. Returns a function that cancels it. */
+/**
+ * Passes the stream's messages and final status to the listener. Returns a function that cancels the
+ * stream.
+ */
 function receive(stream: http2.ClientHttp2Stream, listener: StreamListener): () => void {
   const headers: Headers = {};
   let parts: Buffer[] = [];
@@ -203,20 +212,21 @@ type Headers = http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader;
 function failureOf(headers: Headers, resetCode: number, error?: Error): EtcdFailure | undefined {
   const { ':status': http = 200, 'grpc-status': status, 'grpc-message': text = '' } = headers;
   if (Number(status) === Status.OK) return undefined;
-  // Not decodeURIComponent: the text may have a percent sign that means itself.
+  // decodeURIComponent() would throw if the text contained a literal percent sign.
   if (status !== undefined)
     return EtcdFailure.answered(Number(status), querystring.unescape(`${text}`));
   if (http !== 200)
-    return EtcdFailure.answered(Status.UNKNOWN, `an answer that is not gRPC: status=${http}`);
-  // A member that shuts down refuses calls that it has not looked at, as does one that wants a certificate.
+    return EtcdFailure.answered(Status.UNKNOWN, `the response is not gRPC: status=${http}`);
+  // The request was not processed if the member is shutting down, or has rejected the client's certificate.
   const isRefused = resetCode === http2.constants.NGHTTP2_REFUSED_STREAM;
   const outcome = isRefused || isCertificateRefused(error) ? 'unsent' : 'unknown';
   return new EtcdFailure(outcome, textOf('connection lost', error), error);
 }
 
 /**
- * With TLS 1.3, the refusal comes after the first request was sent. OpenSSL 3.2 and later call such an alert
- * SSL/TLS_ALERT_…, earlier ones SSLV3_ALERT_… or TLSV13_ALERT_….
+ * Returns whether the member rejected the client's certificate. With TLS 1.3 the alert arrives after the
+ * first request has been sent. OpenSSL 3.2 and later name it SSL/TLS_ALERT_…, and earlier versions name it
+ * SSLV3_ALERT_… or TLSV13_ALERT_….
  */
 function isCertificateRefused(error: unknown): boolean {
   const { code = '' } = (error ?? {}) as { code?: string };
@@ -225,7 +235,7 @@ function isCertificateRefused(error: unknown): boolean {
 
 function textOf(what: string, cause: unknown): string {
   if (!(cause instanceof Error)) return what;
-  // What OpenSSL has to say, without the place in its source.
+  // For an OpenSSL error, `reason` is the message without the source location.
   const { reason = cause.message } = cause as { reason?: string };
   return `${what}: ${reason}`;
 }

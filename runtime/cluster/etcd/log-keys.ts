@@ -1,12 +1,12 @@
-/** The keys of a log in etcd, and what they hold: see runtime/cluster/README.md. */
+/** The keys of a log in etcd, and the encoding of their values. See runtime/cluster/README.md. */
 import { limitOf, nominalBytes } from '../../../actors/log-memory.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../cluster-log.ts';
 
 export interface Base {
-  /** Of the last batch that is trimmed; 0: none is. */
+  /** The revision of the last trimmed batch, or 0 if nothing has been trimmed. */
   readonly revision: number;
-  /** One past its last entry. */
+  /** The position at which the log begins: one past the last trimmed entry. */
   readonly position: Position;
   readonly batches: number;
 }
@@ -19,12 +19,15 @@ export interface Meta extends ClusterShape {
   readonly format: number;
 }
 
-/** JSON cannot hold Infinity, so `logBytes` is always finite here, as in a store's header. */
+/**
+ * The stored form of Meta. JSON cannot represent Infinity, so `logBytes` is always finite, as in a store's
+ * header.
+ */
 interface MetaJson extends Partial<Meta> {
   readonly hasLimit?: boolean;
 }
 
-/** For the sizes that `meta` lacks: early logs were created without them. Never changes. */
+/** The sizes of a log whose `meta` omits them. They are part of the format, and must never change. */
 const DEFAULT_SIZES = {
   entryBytesMax: 2 ** 16,
   logBytes: 2 ** 28,
@@ -53,7 +56,7 @@ export class LogKeys {
   /** A copy of `meta` within the watched keys, written whenever the limit is raised. */
   readonly limit: string;
   readonly base: string;
-  /** Where format 1 has the base. Processes of that format stop following the log once the key is gone. */
+  /** The base key of format 1. Processes of that format stop following the log once the key is deleted. */
   readonly baseOfFormat1: string;
   readonly all: KeyRange;
   readonly followed: KeyRange;
@@ -72,14 +75,17 @@ export class LogKeys {
     this.limit = `${this.#log}limit`;
     this.base = `${this.#log}begin`;
     this.baseOfFormat1 = `${this.#log}base`;
-    // The character after a slash is 0, and the one after 9 is a colon.
+    // Range ends are exclusive. In ASCII, '0' follows '/', and ':' follows '9'.
     this.all = { key: `${prefix}/`, rangeEnd: `${prefix}0` };
     this.followed = { key: this.#log, rangeEnd: `${prefix}/log0` };
     this.batches = { key: `${this.#log}0`, rangeEnd: `${this.#log}:` };
     this.living = { key: `${this.#log}live/`, rangeEnd: `${this.#log}live0` };
   }
 
-  /** `life` is that of one gateway, and `number` counts its batches: so names are unique. */
+  /**
+   * Returns the key of a batch. It is unique because `life` identifies a gateway, and `number` counts its
+   * batches.
+   */
   batch(life: number, number: number, entries: number, bytes: number): string {
     return `${this.#log}${life}.${number}.${entries}.${bytes}`;
   }
@@ -95,7 +101,7 @@ export class LogKeys {
     return { key, entries, bytes };
   }
 
-  /** Undefined for a key that is not that of a living process. */
+  /** Returns the process number in a `live` key, or undefined for any other key. */
   processOf(key: string): number | undefined {
     if (!key.startsWith(this.living.key)) return undefined;
     return Number(key.slice(this.living.key.length));
@@ -118,7 +124,7 @@ export function encodeMeta(meta: Meta): Buffer {
   });
 }
 
-/** undefined: the value was not written by tangolog. */
+/** Decodes `meta`. Returns undefined if the value was not written by tangolog. */
 export function decodeMeta(value: Uint8Array): Meta | undefined {
   let stored: MetaJson;
   try {

@@ -1,4 +1,9 @@
-/** This process among those that live: renews its lease, and begins a new life when it was taken for dead. */
+/**
+ * Maintains this process's membership in the log. The process is alive as long as its `live` key exists,
+ * which is tied to an etcd lease. Membership renews the lease. If the lease expires anyway, the process
+ * rejoins with a new key under the same number. The period from one creation of the key to its deletion is
+ * an incarnation.
+ */
 import { randomInt } from 'node:crypto';
 import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -7,16 +12,19 @@ import type { EtcdClient, Patience } from './etcd-client.ts';
 import { EtcdFailure, lapsedFailure, Status } from './etcd-failure.ts';
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, Target } from './etcd-messages.ts';
 
-/** In the time that a lease has. */
+/** The number of renewals per lease period. */
 const RENEWALS = 3;
 const LEAVE_MS = 500;
 const UNHELD = { isHeld: false };
 
 interface MemberListener {
   livesUntil(untilMs: number): void;
-  /** Nothing of the life that has ended takes effect any more. Resolves once what did is known. */
+  /**
+   * Called once the expired incarnation can make no more changes. Resolves when all its changes have been
+   * seen.
+   */
   ending(): Promise<void>;
-  /** From here on, everything belongs to the next life. */
+  /** Called after ending(). Everything that follows belongs to the next incarnation. */
   lapsed(): void;
 }
 
@@ -26,12 +34,15 @@ export class Membership {
   readonly #leaseMs: number;
   readonly #changes = new Conditions();
   #hasLeft = false;
-  /** Of the present life; between two lives, of the next one as soon as there is one. */
+  /**
+   * The lease of the current incarnation. Between incarnations, it becomes the next lease once that is
+   * granted.
+   */
   #lease: Lease;
-  /** The revision at which the present life began, or the last one. */
+  /** The revision at which the current or most recent incarnation began. */
   #since: number;
   #hasLapsed = false;
-  /** The listener knows that the last life has ended. */
+  /** True between incarnations, once the listener has been notified that the last one has ended. */
   #isBetween = false;
   #listener!: MemberListener;
 
@@ -49,7 +60,11 @@ export class Membership {
     this.#since = since;
   }
 
-  /** `process`: from takeNumber(), in any thread. */
+  /**
+   * Takes over the lease of a process number, or starts a new incarnation if that lease has expired.
+   *
+   * @param process A number from takeNumber(), which may have run in another thread.
+   */
   static async resume(client: EtcdClient, leaseMs: number, process: number): Promise<Membership> {
     const key = client.keys.live(process);
     const [known] = (await client.transact({ success: [{ range: { key } }] })).found;
@@ -68,14 +83,17 @@ export class Membership {
     void this.#live();
   }
 
-  /** The revision at which the present life began; if there is none, waits for the next one. */
+  /**
+   * Returns the revision at which the current incarnation began. Between incarnations, waits for the next
+   * one.
+   */
   async since(timeoutMs: number, isHeld = true): Promise<number> {
     if (await this.#changes.once(() => !this.#isBetween, timeoutMs, isHeld)) return this.#since;
-    const text = 'this process was taken for dead, and etcd has not taken it back yet';
+    const text = 'the lease of this process expired, and the process has not rejoined yet';
     throw new EtcdFailure('unsent', text);
   }
 
-  /** Puts `text` where the others see that this process lives. Rejects if they have taken it for dead. */
+  /** Stores `text` in this process's `live` key. Rejects if the process is considered dead. */
   async say(text: string): Promise<void> {
     const since = await this.since(this.#client.timeoutMs, false);
     const key = this.#client.keys.live(this.process);
@@ -88,7 +106,9 @@ export class Membership {
     throw lapsedFailure(false);
   }
 
-  /** `alive`: at `revision`. If this process is not among them, the others take it for dead. */
+  /**
+   * Reports the processes that were alive at `revision`. If this process is missing, its lease has expired.
+   */
   saw(alive: ReadonlyMap<number, string>, revision: number): void {
     if (revision >= this.#since && !alive.has(this.process)) this.ended(this.#since);
   }
@@ -99,7 +119,10 @@ export class Membership {
     this.#changes.look();
   }
 
-  /** The others see it at once, if etcd answers; else when the lease ends. */
+  /**
+   * Revokes the lease. Other processes notice at once if etcd responds, and otherwise when the lease
+   * expires.
+   */
   async leave(error: Error): Promise<void> {
     this.#hasLeft = true;
     this.#changes.fail(error);
@@ -116,7 +139,7 @@ export class Membership {
         // The follower reports a failure of the log itself.
         if (this.#hasLeft || error instanceof TangoError) return;
         if (!(error instanceof EtcdFailure)) throw error;
-        // Etcd may be out of reach for hours: it is tried again and again.
+        // etcd may be unreachable for hours, so retries are unlimited.
         await this.#client.pause(this.#lease.ms / RENEWALS ** 2, false);
       }
     }
@@ -133,17 +156,17 @@ export class Membership {
 
   async #liveAgain(): Promise<void> {
     if (!this.#isBetween) {
-      // It may still be there, if only the key was deleted.
+      // The lease may still exist if only the key was deleted.
       await endLease(this.#client, this.#lease.id, UNHELD);
       await this.#listener.ending();
       this.#isBetween = true;
       this.#listener.lapsed();
     }
-    // Kept until the life has begun: an earlier attempt may have begun it, although its answer was lost.
+    // Reuse the lease across attempts: an earlier attempt may have created the key, and lost the response.
     this.#lease = await keepLease(this.#client, this.#lease.id, this.#leaseMs, UNHELD);
     if (this.#hasLeft) return;
     const since = await beginLife(this.#client, this.process, this.#lease.id, UNHELD);
-    // Then leave() has ended the lease, and with it the life.
+    // leave() has revoked the lease in the meantime, which also deletes the key.
     if (this.#hasLeft) return;
     this.#since = since;
     this.#hasLapsed = this.#isBetween = false;
@@ -164,23 +187,26 @@ async function beginLife(
 }
 
 const PROCESS_MAX = 32_767;
-/** How much faster another clock may run. */
+/** How much faster than the local clock etcd's clock may run, as a fraction. */
 const DRIFT = 0.02;
 const RANDOM_MAX = 2 ** 47;
 
 interface Lease {
   readonly id: number;
   readonly ms: number;
-  /** By monotonicMs(); it does not end before. */
+  /** The earliest time at which the lease can expire, on the monotonicMs() clock. */
   readonly untilMs: number;
 }
 
-/** Unique, and exact in JavaScript, unlike the numbers that etcd would choose. */
+/** Returns a random id that is exact as a JavaScript number, unlike the 64-bit ids that etcd would choose. */
 export function randomNumber(): number {
   return randomInt(1, RANDOM_MAX);
 }
 
-/** Etcd takes whole seconds, and raises what is less than it needs for a new leader: 2 s by default. */
+/**
+ * Obtains a new lease. etcd accepts only whole seconds, and raises a TTL that is too short for a leader
+ * election: to 2 s by default.
+ */
 async function grantLease(
   client: EtcdClient,
   leaseMs: number,
@@ -193,11 +219,11 @@ async function grantLease(
     if (!failure.message.includes('lease already exists')) throw failure;
   });
   if (answer !== undefined) return leaseOf(id, sentMs, answer.ttl);
-  // The number is random: an earlier attempt has succeeded, whose answer was lost.
+  // The id is random, so the lease comes from an earlier attempt whose response was lost.
   return keepLease(client, id, leaseMs, patience);
 }
 
-/** The same lease if it has not ended, else another. */
+/** Renews the lease, or obtains a new one if it has expired. */
 async function keepLease(
   client: EtcdClient,
   id: number,
@@ -217,7 +243,7 @@ async function renewLease(
   return ttl > 0 ? leaseOf(id, sentMs, ttl) : undefined;
 }
 
-/** Revokes the lease: its process counts as dead. */
+/** Revokes the lease, after which its process is considered dead. */
 async function endLease(client: EtcdClient, id: number, patience: Patience): Promise<void> {
   await client.call(LEASE_REVOKE, { id }, patience).catch((failure: EtcdFailure) => {
     if (failure.status !== Status.NOT_FOUND) throw failure;
@@ -225,28 +251,31 @@ async function endLease(client: EtcdClient, id: number, patience: Patience): Pro
 }
 
 /**
- * Etcd counts a lease from the moment it hears of the process, and counts all of them anew when its leader
- * changes. So as seen from when a renewal was sent, none ends before its time. (A leader that stood still
- * could end leases too early when it went on: etcd's issue 15247.)
+ * Computes the lease's expiry from the time at which the request was sent. This is a lower bound, because
+ * etcd starts counting when it receives the request, and restarts all leases when its leader changes. (A
+ * leader that had stalled could expire leases too early when it resumed: etcd issue 15247.)
  */
 function leaseOf(id: number, sentMs: number, ttl: number): Lease {
   const ms = ttl * 1000;
   return { id, ms, untilMs: sentMs + ms * (1 - DRIFT) };
 }
 
-/** A number that no other living process has, for as long as a lease from now on. */
+/** Reserves a process number that no other live process has. The reservation lasts for one lease period. */
 export async function takeNumber(client: EtcdClient, leaseMs: number): Promise<number> {
   const { lives: key } = client.keys;
   const { id } = await grantLease(client, leaseMs);
   for (;;) {
-    // Each put raises the key's version, so every process counts another one.
+    // Each put increments the key's version, so every process gets a different count.
     const { found } = await client.transact({ success: [{ put: { key } }, { range: { key } }] });
     const process = ((found[1]!.version - 1) % PROCESS_MAX) + 1;
     if ((await claimNumber(client, process, id)) !== undefined) return process;
   }
 }
 
-/** The revision since when `process` lives by this lease; undefined if another process has the number. */
+/**
+ * Creates the `live` key of `process` under the lease, and returns the revision of its creation. Returns
+ * undefined if another process has the number.
+ */
 async function claimNumber(
   client: EtcdClient,
   process: number,
@@ -261,6 +290,6 @@ async function claimNumber(
   };
   const { succeeded, revision, found } = await client.transact(request, patience);
   if (succeeded) return revision;
-  // An earlier attempt may have claimed it, although its answer was lost.
+  // If the key has this lease, an earlier attempt succeeded and its response was lost.
   return found[0]!.lease === lease ? found[0]!.createRevision : undefined;
 }

@@ -1,4 +1,4 @@
-/** Begins a log under a prefix, or finds out whether the one that is there is one, and the same. */
+/** Creates a log under a prefix, or verifies that the prefix holds a compatible log. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ClusterShape, GivenSizes } from '../cluster-log.ts';
 import type { EtcdClient } from './etcd-client.ts';
@@ -14,18 +14,21 @@ import {
   toValue,
 } from './log-keys.ts';
 
-/** Of the keys and what they hold; runtime/cluster/README.md has them. */
+/** The version of the keys and their values, as described in runtime/cluster/README.md. */
 export const FORMAT = 2;
 const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
-/** The first with watches in fragments. */
+/** The first version of etcd that can split a watch response into fragments. */
 const VERSION_MIN = [3, 4] as const;
-/** The first patches of 3.4, 3.5 and 3.6 whose reads are never old (etcd-io/etcd#20418). */
+/** The first patch releases of 3.4, 3.5 and 3.6 that never serve stale reads (etcd-io/etcd#20418). */
 const FRESH_PATCHES: Readonly<Record<number, number>> = { 4: 42, 5: 28, 6: 9 };
 
-/** BEFORE the log is read: also tells the client what to expect. */
+/**
+ * Throws ERR_UNSUPPORTED if etcd is too old. Call it BEFORE reading the log, because it also sets
+ * `client.mayReadOld`.
+ */
 export async function checkVersion(client: EtcdClient): Promise<void> {
   const status = await client.call(STATUS, {}).catch((failure: EtcdFailure) => {
-    // Only newer versions keep it from users who do not run etcd.
+    // Only recent versions restrict the status to administrators.
     if (failure.status === Status.PERMISSION_DENIED) return undefined;
     throw failure;
   });
@@ -44,13 +47,16 @@ interface StoredMeta {
   readonly modRevision: number;
 }
 
-/** Throws to refuse a log of that shape. `willChange`: the log is about to be created or changed. */
+/**
+ * A callback that throws to reject a log with the given shape. `willChange` is true if the log is about to
+ * be created or modified.
+ */
 export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
 
 /**
- * The log's shape. Creates the log if the prefix is empty, upgrades one of an earlier format, and raises its
- * limit if a larger one is `given`. Throws, BEFORE it writes anything, if the prefix has something else, if
- * the sizes conflict with those `given`, or if `check` throws.
+ * Returns the log's shape. Creates the log if the prefix is empty, upgrades a log of an earlier format, and
+ * raises the limit if `given` has a larger one. Throws, BEFORE it writes anything, if the prefix holds
+ * other data, if the log's sizes conflict with `given`, or if `check` throws.
  */
 export async function enterPrefix(
   client: EtcdClient,
@@ -64,10 +70,10 @@ export async function enterPrefix(
     const shape = { entryBytesMax, logBytes, backpointers, chains };
     check(shape, true);
     if (await createLog(client, shape)) return shape;
-    // Another process has begun it meanwhile, or an earlier attempt whose answer was lost.
+    // The log was created in the meantime, by another process or by an attempt whose response was lost.
     meta = await readMeta(client, given);
   }
-  // Both changes are conditional on the revision of `meta`. The next round reads the result.
+  // Both changes are conditional on the revision of `meta`. The next iteration reads the result.
   for (; meta !== undefined; meta = await readMeta(client, given)) {
     const { format, shape, modRevision } = meta;
     const wanted = { ...shape, logBytes: Math.max(shape.logBytes, given.logBytes ?? 0) };
@@ -80,7 +86,7 @@ export async function enterPrefix(
   throw foreign(client.keys);
 }
 
-/** Does nothing if `meta` no longer has `modRevision`. */
+/** Stores the new limit. Does nothing if `meta` no longer has `modRevision`. */
 async function raiseLimit(client: EtcdClient, modRevision: number, meta: Meta): Promise<void> {
   const { keys } = client;
   const value = encodeMeta(meta);
@@ -90,11 +96,11 @@ async function raiseLimit(client: EtcdClient, modRevision: number, meta: Meta): 
   });
 }
 
-/** False: the prefix is not empty. */
+/** Creates an empty log. Returns false if the prefix is not empty. */
 async function createLog(client: EtcdClient, shape: ClusterShape): Promise<boolean> {
   const { keys } = client;
   const { succeeded } = await client.transact({
-    // Holds for every key under the prefix, and so only if there is none.
+    // The comparison applies to every key in the range, so it succeeds only if the range is empty.
     compare: [{ target: Target.CREATE, ...keys.all, createRevision: 0 }],
     success: [
       { put: { key: keys.meta, value: encodeMeta({ format: FORMAT, ...shape }) } },
@@ -104,7 +110,7 @@ async function createLog(client: EtcdClient, shape: ClusterShape): Promise<boole
   return succeeded;
 }
 
-/** undefined: the prefix has no log. */
+/** Reads `meta`, and checks it against `given`. Returns undefined if the prefix has no log. */
 export async function readMeta(
   client: EtcdClient,
   given: GivenSizes = {},
@@ -123,7 +129,7 @@ export async function readMeta(
   for (const name of FIXED_SIZES) {
     if ((given[name] ?? known[name]) === known[name]) continue;
     const what = name === 'chains' ? 'storageUnits / replicas' : name;
-    const text = `${what} must be that of the log in etcd, ${known[name]}: ${what}=${given[name]}`;
+    const text = `${what} must match the log in etcd, which has ${known[name]}: ${what}=${given[name]}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text} prefix=${prefix}`);
   }
   if (Number.isFinite(known.logBytes) && (given.logBytes ?? Infinity) < known.logBytes) {
@@ -136,7 +142,7 @@ export async function readMeta(
   return { format, shape: known, modRevision: found.modRevision };
 }
 
-export function foreign({ prefix }: LogKeys, allowed = 'a log under it, or nothing'): TangoError {
-  const text = `etcd.prefix must have ${allowed}: prefix=${prefix}`;
+export function foreign({ prefix }: LogKeys, allowed = 'hold a log or have no keys'): TangoError {
+  const text = `etcd.prefix must ${allowed}: prefix=${prefix}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
 }

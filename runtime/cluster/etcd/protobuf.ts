@@ -1,18 +1,21 @@
 /**
- * Messages in the encoding of protocol buffers, as far as etcd needs it: varints, bytes, text and messages
- * in messages. A message is described by its fields:
+ * The subset of the Protocol Buffers encoding that etcd needs: varints, bytes, strings and nested messages.
+ * A message type is described by an object of fields:
  *
  *     const POINT = { x: int(1), y: int(2) };
  *     decode(POINT, encode(POINT, { x: 7 })); // { x: 7, y: 0 }
  */
 
-/** `Read` is what decode() finds, `Given` what encode() takes. */
+/**
+ * Describes one field. `Read` is the type that decode() returns, and `Given` the type that encode()
+ * accepts.
+ */
 export interface Field<Read, Given = Read> {
   readonly number: number;
   readonly kind: 'int' | 'bool' | 'text' | 'bytes' | 'message';
   readonly isMany?: true;
   readonly of?: Fields | undefined;
-  /** Types alone. */
+  /** Exists only for type inference, and is never set. */
   readonly types?: [Read, Given];
 }
 
@@ -27,7 +30,10 @@ export type MessageGiven<F extends Fields> = {
   readonly [K in keyof F]?: F[K] extends Field<infer _, infer Given> ? Given | undefined : never;
 };
 
-/** A 64-bit number. Those that etcd chooses at random do not fit: leave them out. */
+/**
+ * A 64-bit integer, represented as a number. Omit fields with etcd's random ids, which would lose
+ * precision.
+ */
 export function int(number: number): Field<number> {
   return { number, kind: 'int' };
 }
@@ -40,10 +46,12 @@ export function text(number: number): Field<string> {
   return { number, kind: 'text' };
 }
 
-/** By a name of its own, since compilers before 5.7 cannot read how later ones write the type of an array. */
+/**
+ * A named type, so that the declarations avoid the generic Uint8Array, which TypeScript before 5.7 rejects.
+ */
 export interface Bytes extends Uint8Array {}
 
-/** Decoded without a copy. */
+/** A field of bytes. The decoded value is a view on the input, not a copy. */
 export function bytes(number: number): Field<Bytes> {
   return { number, kind: 'bytes' };
 }
@@ -64,7 +72,7 @@ export function messages<F extends Fields>(
 
 const VARINT = 0;
 const DELIMITED = 2;
-/** Bytes of the other kinds. */
+/** The sizes in bytes of the fixed-width wire types. */
 const FIXED: Readonly<Record<number, number>> = { 1: 8, 5: 4 };
 const NOTHING = new Uint8Array(0);
 
@@ -72,7 +80,10 @@ export function encode<F extends Fields>(fields: F, given: MessageGiven<F>): Buf
   return Buffer.concat(partsOf(fields, given));
 }
 
-/** What is undefined is left out; a zero is not, since it may be the one that is chosen of several. */
+/**
+ * Encodes the fields that are defined. Zeros are encoded too, because a zero may select a member of a
+ * oneof.
+ */
 function partsOf(fields: Fields, given: Readonly<Record<string, unknown>>): Uint8Array[] {
   const parts: Uint8Array[] = [];
   for (const [name, field] of Object.entries(fields)) {
@@ -106,7 +117,10 @@ function varint(value: number): Uint8Array {
 
 const ABSENT = { int: 0, bool: false, text: '', bytes: NOTHING, message: undefined } as const;
 
-/** What is not there is 0, false, empty or, if it is a message, undefined. Unknown fields are skipped. */
+/**
+ * Decodes a message. An absent field is 0, false or empty, or undefined if it is a nested message. Unknown
+ * fields are skipped.
+ */
 export function decode<F extends Fields>(fields: F, from: Buffer): Message<F> {
   const found: Record<string, unknown> = {};
   const byNumber = new Map<number, [string, Field<unknown>]>();
@@ -125,7 +139,7 @@ export function decode<F extends Fields>(fields: F, from: Buffer): Message<F> {
   const readBytes = (wire: number): Buffer => {
     const length = wire === DELIMITED ? readVarint() : FIXED[wire];
     if (length === undefined) {
-      throw new RangeError(`a message has a field of an unknown kind: kind=${wire}`);
+      throw new RangeError(`a message has a field of an unknown wire type: type=${wire}`);
     }
     if (at + length > from.length) throw new RangeError('a message ends within a field');
     return from.subarray(at, (at += length));

@@ -1,7 +1,10 @@
 import { Conditions } from '../../../actors/conditions.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 
-/** Calls made while a read is under way share the next one: the first may miss what happened since. */
+/**
+ * Coalesces concurrent reads. Calls that arrive while a read is in flight share the next read, because the
+ * read in flight may miss changes that preceded those calls.
+ */
 export class SharedRead<T> {
   readonly #begin: () => Promise<T>;
   readonly #timeoutMs: number;
@@ -9,7 +12,7 @@ export class SharedRead<T> {
   #current: Promise<T> | undefined;
   #next: Promise<T> | undefined;
 
-  /** `timeoutMs`: that of `begin`, too. */
+  /** @param timeoutMs The timeout of read(). `begin` must apply the same timeout itself. */
   constructor(begin: () => Promise<T>, timeoutMs: number) {
     this.#begin = begin;
     this.#timeoutMs = timeoutMs;
@@ -22,7 +25,7 @@ export class SharedRead<T> {
     return this.#inTime(this.#next);
   }
 
-  /** The read before it may take all of the time. */
+  /** Applies the timeout to a queued read, since the read ahead of it may use up the whole time. */
   async #inTime(read: Promise<T>): Promise<T> {
     let isOver = false;
     const end = (): void => {
@@ -31,7 +34,7 @@ export class SharedRead<T> {
     };
     read.then(end, end);
     if (await this.#waiters.once(() => isOver, this.#timeoutMs)) return read;
-    throw new EtcdFailure('unknown', 'no answer in time');
+    throw new EtcdFailure('unknown', 'no response in time');
   }
 
   #start(): Promise<T> {

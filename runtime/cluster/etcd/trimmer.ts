@@ -1,4 +1,7 @@
-/** Says in `base` where the log begins, then deletes the batches before, and those that others left. */
+/**
+ * Trims the log in etcd. A trim first advances `base`, and then deletes the batches below it, including any
+ * that other processes have left behind.
+ */
 import type { Position } from '../../log/log-entry.ts';
 import { inParts, OPERATIONS_MAX } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
@@ -10,7 +13,7 @@ import { toValue } from './log-keys.ts';
 export class Trimmer {
   readonly #client: EtcdClient;
   readonly #follower: Follower;
-  /** One after the other. */
+  /** The most recent trim. Trims run one at a time. */
   #last: Promise<void> = Promise.resolve();
   #hasWarned = false;
 
@@ -37,7 +40,7 @@ export class Trimmer {
     await this.#compact(before);
   }
 
-  /** The last batch that lies below `position` as a whole and is not trimmed. */
+  /** Returns the last untrimmed batch that lies entirely below `position`. */
   #lastBelow(position: Position): Place | undefined {
     let last: Place | undefined;
     for (const place of this.#follower.places.values()) {
@@ -47,7 +50,10 @@ export class Trimmer {
     return last !== undefined && last.number > this.#follower.base.batches ? last : undefined;
   }
 
-  /** False if another process has trimmed meanwhile; the follower knows of that then. */
+  /**
+   * Advances the base past the batch. Returns false if another process has trimmed in the meantime, once
+   * the follower has seen that trim.
+   */
   async #rebase({ revision, end, number }: Place): Promise<boolean> {
     const { base: key } = this.#client.keys;
     const value = toValue({ revision, position: end, batches: number });
@@ -64,7 +70,7 @@ export class Trimmer {
     if (!answer.succeeded && found!.modRevision <= modRevision) throw this.#follower.anotherPast();
     const base = answer.succeeded ? answer.revision : found!.modRevision;
     await this.#follower.reach({ batches: 0, base }, this.#client.timeoutMs);
-    // An earlier attempt may have put it, although its answer was lost.
+    // If the value matches, an earlier attempt succeeded and its response was lost.
     return answer.succeeded || value.equals(found!.value);
   }
 
@@ -78,28 +84,31 @@ export class Trimmer {
         const success = keys.map((key) => ({ delete: { key } }));
         return [(await this.#client.transact({ compare, success })).succeeded];
       });
-      // Another process has trimmed further, and deletes these as well.
+      // Another process has trimmed further, and will delete these batches too.
       if (ends.includes(false)) return;
-      // A watch may have missed that they are gone.
+      // Remove them here, because the watch may miss the deletions.
       for (const key of some) places.delete(key);
     }
   }
 
-  /** Deleted keys take up room until etcd forgets its past: else a fast log fills the quota in minutes. */
+  /**
+   * Compacts etcd's history. Deleted keys use space until then, and a busy log would fill the quota in
+   * minutes.
+   */
   async #compact(revision: number): Promise<void> {
     await this.#client.call(COMPACT, { revision }).catch(({ status }: EtcdFailure) => {
-      // Other refusals: another process was faster, or the next trim does it.
+      // Other failures are harmless: another process has already compacted, or the next trim will.
       if (status === Status.PERMISSION_DENIED) this.#warn();
     });
   }
 
-  /** Without this, the first sign of it is that etcd is full. */
+  /** Warns once that compaction is not permitted. Otherwise the first symptom would be a full etcd. */
   #warn(): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const text =
-      'etcd lets only the role root compact its history, which will fill its quota: ' +
-      'give the user of the log that role, or start etcd with --auto-compaction-retention=1m';
+      'etcd allows only the role root to compact its history, so the log will fill its quota: ' +
+      'grant that role to etcd.user, or start etcd with --auto-compaction-retention=1m';
     process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_COMPACTION_REFUSED' });
   }
 }

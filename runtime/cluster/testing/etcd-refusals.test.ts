@@ -170,7 +170,10 @@ test('refuses another shape than the log has, and tells it to a process that has
   assert.equal(shape, { ...SHAPE, backpointers: 8 });
   const error = await refusal(join(etcd, SHAPE));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
-  assert.match(error.message, /backpointers must be that of the log in etcd, 8: backpointers=4/);
+  assert.match(
+    error.message,
+    /backpointers must match the log in etcd, which has 8: backpointers=4/,
+  );
   assert.equal((await join(etcd, {})).shape, shape);
 });
 
