@@ -34,11 +34,11 @@ import type { TangoStats } from '../stats/tango-stats.ts';
  *   opening   load ─▶ share ─▶ (actor threads start) ─▶ connect ─▶ start
  *   closing   beginClose ─▶ (operations drain) ─▶ beforeThreadsStop ─▶ (actor threads stop) ─▶ close
  *
- * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the stored log
+ * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the log
  * as it was, so load(), share() and connect() must not modify it.
  */
 export interface Backend {
-  /** The validated options. Sizes that the caller omitted are taken from the existing log, if there is one. */
+  /** The validated options. Sizes that the caller omitted come from the existing log, if there is one. */
   readonly options: LogOptions;
   readonly times: ClientTimes;
   /** The signal that cancels the open, or undefined if the open can no longer be cancelled. */
@@ -47,7 +47,7 @@ export interface Backend {
   readonly buffers: LogBuffers;
   /** The owner's views on `buffers`. */
   readonly memory: LogMemory;
-  /** Whether the log is certain to be empty. If it is not, the owner builds the sequencer from its entries. */
+  /** Whether the log is certain to be empty. Otherwise the owner builds the sequencer from its entries. */
   readonly startsEmpty: boolean;
 
   /**
@@ -86,7 +86,7 @@ export interface Backend {
    */
   beginClose(views: Views): void;
 
-  /** Whether the backend could finish its writes if the threads stopped now. Polled while operations drain. */
+  /** Whether the backend could finish its writes if the threads stopped now. Polled during the drain. */
   isReadyToClose(): boolean;
 
   /** Waits for the writes that attached threads have in progress. The log is already marked as closed. */
@@ -145,7 +145,7 @@ export interface BackendHandle {
   readonly backend: 'memory' | 'disk' | 'etcd';
   /** Whether a call waits, by default, until its result is on disk. */
   readonly waitsForDisk?: boolean;
-  /** The store's file, if attached threads may write to it. Otherwise they leave all writes to the journal. */
+  /** The store's file, if attached threads may write to it. Otherwise only the journal writes for them. */
   readonly store?: StorePlace | undefined;
 }
 

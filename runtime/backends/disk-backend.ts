@@ -75,7 +75,7 @@ class DiskBackend extends MemoryBackend {
   }
 
   override share(owner: number): SharedBackend {
-    // BEFORE the journal's thread starts. The owner holds the file's write lock until start(), which keeps the
+    // BEFORE the journal's thread starts. The owner holds the file's write lock until start(). That keeps the
     // journal from writing to the store while the open can still fail.
     this.memory.journalPen.pass(Pen.JOURNAL, owner);
     const { store, waitsForDisk } = this.#access();

@@ -40,7 +40,7 @@ class EtcdBackend extends MemoryBackend {
     return { ...super.times, clusterMs: this.#joined.cluster.etcd.timeoutMs };
   }
 
-  /** The entries arrive later: the gateway reads them from etcd before its thread reports that it is ready. */
+  /** The entries arrive later: the gateway reads them from etcd before its thread becomes ready. */
   override async load(): Promise<void> {
     this.memory.threads.numberFrom(this.#joined.firstIncarnation);
   }

@@ -67,7 +67,7 @@ export class MailboxLink {
   acknowledgesEarly = false;
 
   constructor(options: MailboxLinkOptions) {
-    const { memory, kind, flight, thread, gateway } = options;
+    const { memory, kind, flight, thread } = options;
     this.thread = thread;
     const membership = { ...membershipOf(memory), keepsJournalAway: this.#keepsJournalAway };
     this.client = new LogClient({ ...options, link: kind, membership });
@@ -105,7 +105,7 @@ export class MailboxLink {
       untilTimer: () => this.#host.untilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
       // A cluster answers after milliseconds.
-      isForIo: gateway !== undefined,
+      isForIo: !memory.capabilities.appendsLocally,
       resting: (isAsleep) => {
         if (isAsleep) this.client.counters.sleeps++;
       },

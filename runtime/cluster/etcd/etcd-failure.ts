@@ -89,7 +89,7 @@ export class EtcdFailure extends Error {
     const { message, outcome, cause = this } = this;
     if (cause instanceof TangoError && outcome !== 'unknown') return cause;
     if (outcome === 'unknown') {
-      const text = `etcd did not respond in time; a change may have been made, or may still be made: ${message}`;
+      const text = `etcd did not respond in time; a change may have been made, or may still be: ${message}`;
       return new TangoError('ERR_TIMEOUT', text, { cause });
     }
     if (this.isOutOfSpace) {
