@@ -67,7 +67,7 @@ export class MailboxLink {
   acknowledgesEarly = false;
 
   constructor(options: MailboxLinkOptions) {
-    const { memory, kind, flight, thread, gateway } = options;
+    const { memory, kind, flight, thread } = options;
     this.thread = thread;
     const membership = { ...membershipOf(memory), keepsJournalAway: this.#keepsJournalAway };
     this.client = new LogClient({ ...options, link: kind, membership });
@@ -90,7 +90,9 @@ export class MailboxLink {
     const soon = (task: () => void, isAtOnce: boolean): void =>
       isAtOnce ? this.atTurnEnd(task) : setImmediate(task);
     const waiting = { kick: kickNow, own: this.#ownStep, soon };
-    this.#disk = memory.sizes.isKept ? new KeptResults(this.client, waiting) : undefined;
+    this.#disk = memory.capabilities.hasDurableMark
+      ? new KeptResults(this.client, waiting)
+      : undefined;
     this.kept = this.keptFor(options.waitsForDisk ? 'commit' : 'later');
     this.#idle = new Idle(memory.threads, thread);
     let settled = 0;
@@ -103,7 +105,7 @@ export class MailboxLink {
       untilTimer: () => this.#host.untilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
       // A cluster answers after milliseconds.
-      isForIo: gateway !== undefined,
+      isForIo: !memory.capabilities.appendsLocally,
       resting: (isAsleep) => {
         if (isAsleep) this.client.counters.sleeps++;
       },
@@ -126,7 +128,7 @@ export class MailboxLink {
   /** Call after an operation has begun: its messages leave and its replies are taken. */
   kick(): void {
     // The gateway may begin while this thread goes on.
-    if (this.client.gateway !== undefined) this.#host.flush();
+    if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
     if (this.client.busy === 0) {
       // It has ended already, and may have left a message for a storage unit.
       if (!this.#left) this.#host.flush();

@@ -310,6 +310,7 @@ checks('finds a file that is too long, with more room for tests', () => {
   const files = {
     'actors/a.ts': lines(FILE_LINES_MAX),
     'actors/b.ts': lines(FILE_LINES_MAX + 1),
+    'actors/api.ts': `/**\n * @throws Never.\n */\n${lines(FILE_LINES_MAX)}`,
     'actors/c.test.ts': lines(TEST_FILE_LINES_MAX),
     'actors/d.test.ts': lines(TEST_FILE_LINES_MAX + 1),
   };

@@ -109,8 +109,9 @@ export function* checkSizes(tree: SourceTree): Iterable<Finding> {
     const text = tree.get(path) ?? '';
     const lines = text.replace(/\n$/, '').split('\n');
     const linesMax = isTest(path) ? TEST_FILE_LINES_MAX : FILE_LINES_MAX;
-    if (lines.length > linesMax) {
-      const what = `a file of ${lines.length} lines`;
+    const lineCount = lines.length - referenceLines(text);
+    if (lineCount > linesMax) {
+      const what = `a file of ${lineCount} lines`;
       yield { path, line: linesMax + 1, what, instead: `use at most ${linesMax}` };
     }
     for (const [index, { length }] of lines.entries()) {
@@ -123,6 +124,13 @@ export function* checkSizes(tree: SourceTree): Iterable<Finding> {
       yield { path, line, what, instead: `use at most ${FUNCTION_LINES_MAX}` };
     }
   }
+}
+
+/** Counts the lines of API reference comments, which do not count toward the length of a file. */
+function referenceLines(text: string): number {
+  const comments = text.match(/\/\*\*[\s\S]*?\*\//g) ?? [];
+  const reference = comments.filter((comment) => /@(?:default|example|throws)\b/.test(comment));
+  return reference.reduce((sum, comment) => sum + comment.split('\n').length, 0);
 }
 
 const CONTROL = /^\s*(?:\} )?(?:if|else|for|while|do|switch|try|catch|finally|class|interface)\b/;

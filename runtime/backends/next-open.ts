@@ -1,9 +1,9 @@
 /** What the owner does when it closes a store, so that the next open finds everything and reads little. */
-import type { MailboxLink } from './log/mailbox-link.ts';
-import type { Procedure } from './log/procedure.ts';
-import type { Views } from './objects/views.ts';
-import { repair } from './recovery/repair.ts';
-import { checkpointStreams } from './recovery/stream-checkpointer.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import { repair } from '../recovery/repair.ts';
+import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 
 /**
  * A checkpoint delays close(), so it is written only if it is small compared with the changes it replaces.
@@ -17,8 +17,7 @@ const STREAM_POSITIONS_MIN = 512;
 export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
   const { sequencer } = client.memory;
   // A store that was only read stays as it is.
-  if (!sequencer.isKept || sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0)
-    return;
+  if (sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
     if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);
@@ -33,6 +32,6 @@ export function prepareNextOpen({ client, compaction, hosted, link }: Views): vo
 export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
   const { client } = link;
   const { sequencer } = client.memory;
-  if (!sequencer.isKept || sequencer.durableMark() >= client.tail()) return;
+  if (sequencer.durableMark() >= client.tail()) return;
   await link.run(repair(client)).catch(() => {});
 }
