@@ -6,7 +6,9 @@
  *
  * All replicas of an extent keep a position at the same address.
  */
+
 import { assert } from '../shared-memory/assert.ts';
+import { addressOf } from '../shared-memory/striping.ts';
 import type { UnitId } from './actor-ids.ts';
 import type { ActorId } from './message.ts';
 
@@ -129,11 +131,7 @@ export class ProjectionMap {
 
   addressOf(position: number): number {
     const range = this.rangeOf(position);
-    const n = range.extents.length;
-    const relative = position - range.from;
-    if (n === 1) return range.extents[0].start + relative;
-    const index = relative % n;
-    return range.extents[index].start + (relative - index) / n;
+    return addressOf(range.extents, position - range.from);
   }
 
   /** The slow tail (protocol.md#tail). `writtenLimitOf` gives 1 + the highest address written in a unit. */

@@ -121,7 +121,7 @@ export class SequencerSteps {
   #next({ extra, extraCount }: Message, reply: Message): void {
     const memory = this.#memory;
     // BEFORE the token leaves: a tail read after the append's return is above it.
-    const position = memory.grantNext(extra, extraCount, reply.extra, 0);
+    const position = memory.grantNext(extra, extraCount, reply.extra);
     if (position < 0) {
       reply.outcome = TOO_MANY_STREAMS;
       return;
@@ -140,7 +140,7 @@ export class SequencerSteps {
     }
     if (record < 0) earlier[0] = memory.firstEarlier();
     reply.position = memory.tail();
-    linkIntoStream(reply.extra, 0, request.extra[0], reply.position, earlier);
+    linkIntoStream(reply.extra, 0, { stream: request.extra[0], position: reply.position, earlier });
     reply.extraCount = memory.headerWords;
   }
 }

@@ -61,7 +61,12 @@ class Bench {
 
   append(text: string, streams: readonly number[] = []): number {
     const payload = Buffer.from(text);
-    return this.lane.append(payload, streams, EntryKind.OBJECTS, ++this.#sequence);
+    return this.lane.append({
+      payload,
+      streams,
+      kind: EntryKind.OBJECTS,
+      sequence: ++this.#sequence,
+    });
   }
 
   /** Text, epoch, and the positions that its streams name. */

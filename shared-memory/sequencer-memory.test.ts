@@ -28,7 +28,7 @@ function add(memory: SequencerMemory, stream: number, ...positions: number[]): n
 /** `position` is the tail, or above it. */
 function grant(memory: SequencerMemory, stream: number, position: number): void {
   memory.setTail(position);
-  assert.is(memory.grantNext([stream], 1, new Int32Array(memory.headerWords), 0), position);
+  assert.is(memory.grantNext([stream], 1, new Int32Array(memory.headerWords)), position);
 }
 
 sequencer('serves no thread in fresh memory', () => {
@@ -54,7 +54,7 @@ sequencer('grants one position after the other, however large they are', () => {
     for (let position = large - 3; position < large + 3; position++) {
       assert.ok(memory.isTail(position));
       assert.is(memory.tail(), position);
-      assert.is(memory.grantNext([], 0, headers, 0), position);
+      assert.is(memory.grantNext([], 0, headers), position);
     }
   }
 });

@@ -19,7 +19,7 @@ function roundTrip(k: number, position: number, history: readonly number[]): Dec
   const earlier = new Float64Array(k).fill(-1);
   earlier.set(history.slice(0, k));
   const words = new Int32Array(1 + k / 2);
-  linkIntoStream(words, 0, STREAM, position, earlier);
+  linkIntoStream(words, 0, { stream: STREAM, position, earlier });
   assert.is(streamOfHeader(words, 0), STREAM);
   return decode(k, words, position);
 }
@@ -117,7 +117,7 @@ for (const k of KS) {
     for (const gap of [1, DISTANCE_MAX + 1]) {
       const words = new Int32Array(3 + k / 2).fill(-99);
       const earlier = Float64Array.from({ length: k }, (_, i) => 10_000_000 - gap - i);
-      linkIntoStream(words, 1, 5, 10_000_000, earlier);
+      linkIntoStream(words, 1, { stream: 5, position: 10_000_000, earlier });
       assert.is(words[0], -99);
       assert.is(words[2 + k / 2], -99);
       for (let i = 1; i < 2 + k / 2; i++) assert.is.not(words[i], -99);
@@ -129,11 +129,11 @@ streamHeader('reaches 65,535 back in the relative format, and 65,536 in the abso
   const position = 1_000_000;
   const words = new Int32Array(3);
   const earlier = Float64Array.of(position - 65_535, -1, -1, -1);
-  linkIntoStream(words, 0, STREAM, position, earlier);
+  linkIntoStream(words, 0, { stream: STREAM, position, earlier });
   assert.ok(words[0] > 0, 'relative');
   assert.equal(decode(4, words, position), { positions: [position - 65_535], complete: true });
   earlier[0] = position - 65_536;
-  linkIntoStream(words, 0, STREAM, position, earlier);
+  linkIntoStream(words, 0, { stream: STREAM, position, earlier });
   assert.ok(words[0] < 0, 'absolute');
   // One absolute pointer is all that K = 4 has; whether there are more is not said.
   assert.equal(decode(4, words, position), { positions: [position - 65_536], complete: false });
@@ -179,7 +179,11 @@ streamHeader('carries every stream id of 31 bits in both formats', () => {
   const words = new Int32Array(3);
   for (const stream of [0, 1, 0x4000_0000, 0x7fff_ffff]) {
     for (const distance of [1, 100_000]) {
-      linkIntoStream(words, 0, stream, 200_000, Float64Array.of(200_000 - distance, -1, -1, -1));
+      linkIntoStream(words, 0, {
+        stream,
+        position: 200_000,
+        earlier: Float64Array.of(200_000 - distance, -1, -1, -1),
+      });
       assert.is(streamOfHeader(words, 0), stream);
       assert.equal(decode(4, words, 200_000).positions, [200_000 - distance]);
     }

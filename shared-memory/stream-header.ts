@@ -23,15 +23,8 @@ export const STREAM_MASK = 0x7fff_ffff;
  * Writes the header of `stream` for an entry at `position` to `words` at `at`, and makes that position the
  * latest one. The `k` values of `earlier` from `first` on are the stream's positions, latest first, or -1.
  */
-export function linkIntoStream(
-  words: Int32Array,
-  at: number,
-  stream: number,
-  position: number,
-  earlier: Float64Array,
-  first = 0,
-  k = earlier.length,
-): void {
+export function linkIntoStream(words: Int32Array, at: number, link: StreamLink): void {
+  const { stream, position, earlier, first = 0, k = earlier.length } = link;
   words[at] = stream;
   for (let i = first, word = at, later = position; i < first + k; i += 2) {
     const near = earlier[i];
@@ -51,6 +44,16 @@ export function linkIntoStream(
     words[at + 2 * i - 1] = (earlier[first + i] + 1) | 0;
     words[at + 2 * i] = highWord(earlier[first + i] + 1);
   }
+}
+
+/** The arguments of linkIntoStream(). */
+interface StreamLink {
+  readonly stream: number;
+  readonly position: number;
+  /** Holds the stream's latest `k` positions, starting at index `first`. */
+  readonly earlier: Float64Array;
+  readonly first?: number;
+  readonly k?: number;
 }
 
 export function streamOfHeader(words: Int32Array, at: number): number {

@@ -8,10 +8,9 @@ import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
 import { APPENDED_BYTES, APPENDS, APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
+import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
-import { ENTRY_BYTES } from './log-space.ts';
 
 /** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
@@ -31,8 +30,7 @@ export class LaneKeeper {
     payload: Uint8Array,
     streams: ArrayLike<number>,
     kind: EntryKind,
-    seen?: number,
-    only?: number,
+    guard?: AppendGuard,
   ): number {
     const { length } = payload;
     if (length > PAYLOAD_BYTES_MAX) return DECLINED;
@@ -40,13 +38,15 @@ export class LaneKeeper {
     const { counters, flight, space } = client;
     const sequence = client.sequence + 1;
     const begunMs = sequence % APPENDS_PER_TIMED === 0 ? client.context.now() : undefined;
+    const entry = { payload, streams, kind, sequence };
     let position = DECLINED;
     flight.enter();
     try {
-      position = this.#lane?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
+      position = this.#lane?.append(entry, guard) ?? DECLINED;
       if (position === DECLINED) {
-        if (only !== undefined && !client.memory.sequencer.isTail(only)) return DECLINED;
-        position = this.#look()?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
+        const onlyAt = guard?.onlyAt;
+        if (onlyAt !== undefined && !client.memory.sequencer.isTail(onlyAt)) return DECLINED;
+        position = this.#reopen()?.append(entry, guard) ?? DECLINED;
       }
     } catch (error) {
       // The caller's stack may be full. The entry may be in the log: no other one gets its number.
@@ -68,9 +68,7 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    // LogSpace.add(), inlined: two more calls would be noticeable while this code is cold.
-    space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
-    if (space.pending >= space.flushBytes) space.flush();
+    space.add(length, streams.length);
     if (begunMs !== undefined) {
       counters.timed(client.context.now() - begunMs);
       client.onTimedAppend();
@@ -84,19 +82,19 @@ export class LaneKeeper {
     flight.enter();
     try {
       const isPlaced = this.#lane?.place(position, entry, headers) ?? false;
-      return isPlaced || (this.#look()?.place(position, entry, headers) ?? false);
+      return isPlaced || (this.#reopen()?.place(position, entry, headers) ?? false);
     } finally {
       flight.leave();
     }
   }
 
   /** The lane, if nothing stands against it now. */
-  #look(): Lane | undefined {
+  #reopen(): Lane | undefined {
     const client = this.#client;
     const { memory } = client;
     const { sequencer, threads } = memory;
     // BEFORE everything else: what comes later raises another notice.
-    const seen = threads.notices();
+    const notices = threads.notices();
     this.#lane?.close();
     if (!client.isCurrent) client.refreshProjection();
     const { map } = client;
@@ -109,7 +107,7 @@ export class LaneKeeper {
       }
     }
     const lane = this.#lane?.range.epoch === map.epoch ? this.#lane : this.#newLane(map);
-    lane.open(seen, Math.min(this.#capacity.limit(), sequencer.grantLimit()));
+    lane.open(notices, Math.min(this.#capacity.limit(), sequencer.grantLimit()));
     this.#lane = lane;
     return lane;
   }

@@ -5,7 +5,7 @@ import { inBody, type ObjectBinding, type ObjectPlayer } from './base/object-bin
 import { checkName, keeperName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
 import { CallLine } from './changes/call-queue.ts';
-import { Straight } from './changes/fast-path.ts';
+import { FastPath } from './changes/fast-path.ts';
 import { Outbox } from './changes/outbox.ts';
 import { PlainChanges } from './changes/plain-changes.ts';
 import { Timekeeper } from './changes/timekeeper.ts';
@@ -66,7 +66,7 @@ export class Views {
   readonly transactions: Transactions;
   readonly #time: Timekeeper;
   readonly #plain: PlainChanges;
-  readonly straight: Straight;
+  readonly fastPath: FastPath;
   readonly checkpointer: Checkpointer;
   readonly requests: CheckpointRequests;
   readonly compaction: Compaction;
@@ -92,8 +92,8 @@ export class Views {
     this.checkpointer = new Checkpointer(this);
     this.compaction = new Compaction(this, compactAt);
     this.limit = new DataLimit(this);
-    this.straight = new Straight(this);
-    link.rested = () => this.straight.lookAgain();
+    this.fastPath = new FastPath(this);
+    link.rested = () => this.fastPath.invalidate();
     this.outbox = new Outbox(this);
     this.line = new CallLine(link, this.outbox);
     this.#plain = new PlainChanges(this);
@@ -198,7 +198,7 @@ export class Views {
         this.checkpointer.marked(mark, writer, position);
         // States that were asked for are given although nothing else may be called here.
         if (this.compaction.isBusy) {
-          this.straight.lookAgain();
+          this.fastPath.invalidate();
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
@@ -342,7 +342,7 @@ export class Views {
   /** Goes on at the thread's next rest: there may be no further call, and others wait for the checkpoint. */
   compactSoon(): void {
     if (!this.compaction.isDue() || !this.gate.isOpen) return;
-    this.straight.lookAgain();
+    this.fastPath.invalidate();
     // If it fails, it is tried again when the log has grown.
     this.link.run(this.compaction.run()).catch(() => {});
   }

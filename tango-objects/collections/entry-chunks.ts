@@ -121,10 +121,7 @@ export class EntryChunks<K, V> {
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
     this.#cursors++;
     return new ChunkCursor(
-      this.#items,
-      this.#deadlines,
-      this.#latest,
-      this.#sizes,
+      { items: this.#items, deadlines: this.#deadlines, latest: this.#latest, sizes: this.#sizes },
       start,
       end,
       keyOf,
@@ -152,6 +149,14 @@ export class EntryChunks<K, V> {
   }
 }
 
+/** The lists of an EntryChunks when a cursor is created. Each list has one element per chunk. */
+interface ChunkLists {
+  readonly items: readonly unknown[][];
+  readonly deadlines: readonly (number[] | undefined)[];
+  readonly latest: readonly number[];
+  readonly sizes: readonly number[];
+}
+
 class ChunkCursor<K, T, V> implements Cursor<T, V> {
   deadline = NEVER;
   readonly #items: readonly unknown[][];
@@ -166,10 +171,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   #at = 0;
 
   constructor(
-    items: readonly unknown[][],
-    deadlines: readonly (number[] | undefined)[],
-    latest: readonly number[],
-    sizes: readonly number[],
+    { items, deadlines, latest, sizes }: ChunkLists,
     start: number,
     end: number,
     keyOf: (key: K) => T,

@@ -107,7 +107,7 @@ export class CallLine extends Line<Item> {
     let turns: Turns | undefined;
     for (let item = this.first; item !== undefined; item = this.first) {
       if (this.#leftBecause !== undefined) return;
-      if (item.change !== undefined) this.#outbox.take(item.change);
+      if (item.change !== undefined) this.#outbox.enqueue(item.change);
       else {
         this.#outbox.send();
         const waitsFor = this.#outbox.isIdle ? goOn(item) : this.#outbox.whenIdle();

@@ -1,4 +1,4 @@
-/** Changes that wait to be sent, in order, packed into entries as they come. */
+/** The queue of changes that wait to be sent. It packs them, in order, into batches of one entry each. */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
 import { Line, type StreamId } from '../records/log.ts';
@@ -10,10 +10,10 @@ import {
   streamsOf,
 } from '../records/record.ts';
 
-/** The same on every replica; undefined: the change did not ask for it. */
+/** The outcome of a change, which is the same in every thread. Undefined if the change did not ask for it. */
 export type Outcome = RecordOutcome | undefined;
 
-/** Gets the `index` of the change, since several may share it. */
+/** Receives the outcome of a change. Several changes may share a completion, so it gets their `index`. */
 export interface ChangeCompletion {
   done(outcome: Outcome, index?: number): void;
   failed(error: unknown, index?: number): void;
@@ -21,27 +21,34 @@ export interface ChangeCompletion {
 
 export interface Change {
   readonly record: ObjectRecord;
+  /** The encoded size of the record. */
   readonly bytes: number;
-  /** It asks for its outcome, which is known once its entry has been played. */
+  /** Whether the caller needs the outcome, which is known only after the entry has been played. */
   readonly asksOutcome: boolean;
   readonly completion: ChangeCompletion;
+  /** Identifies the change among the changes that share `completion`. */
   readonly index: number;
   /** The term of the thread's session when the change was made. */
   readonly term: number;
 }
 
-/** Changes that share an entry, or a single one that `isLarge`: it does not fit in one. */
-export interface Parcel {
-  changes: Change[];
-  streams: StreamId[];
+/** Changes that are appended in one entry. */
+export interface ChangeBatch {
+  readonly changes: Change[];
+  /** The record of each change. */
+  readonly records: ObjectRecord[];
+  readonly streams: StreamId[];
+  /** Whether any of the changes asks for its outcome. */
   asksOutcome: boolean;
+  /** The size of the entry's payload or, if `isLarge`, of the record. */
   bytes: number;
-  isLarge: boolean;
-  /** The earliest of their terms. */
+  /** Whether the batch is a single change that does not fit in an entry, and is appended in parts. */
+  readonly isLarge: boolean;
+  /** The earliest term of any of the changes. */
   term: number;
 }
 
-export class ChangeQueue extends Line<Parcel> {
+export class ChangeQueue extends Line<ChangeBatch> {
   readonly #entryBytesMax: number;
 
   constructor(entryBytesMax: number) {
@@ -49,48 +56,51 @@ export class ChangeQueue extends Line<Parcel> {
     this.#entryBytesMax = entryBytesMax;
   }
 
+  /** Adds a change to the last batch, or starts a new batch if the change does not fit. */
   pack(change: Change): void {
     const { last } = this;
-    if (last === undefined || !this.#tryPack(last, change)) this.add(this.#alone(change));
+    if (last === undefined || !this.#tryPack(last, change)) this.add(this.batchOf(change));
   }
 
-  /** Puts changes in front of all others. */
+  /** Returns changes to the front of the queue. */
   putBack(changes: readonly Change[]): void {
     const front = new ChangeQueue(this.#entryBytesMax);
     for (const change of changes) front.pack(change);
-    for (const parcel of front.takeAll().reverse()) this.addFirst(parcel);
+    for (const batch of front.takeAll().reverse()) this.addFirst(batch);
   }
 
-  /** One parcel of changes that came from the same one; undefined if there are none. */
-  packed(changes: readonly Change[]): Parcel | undefined {
+  /** Makes a new batch from some of the changes of one batch. Returns undefined if `changes` is empty. */
+  repack(changes: readonly Change[]): ChangeBatch | undefined {
     const queue = new ChangeQueue(this.#entryBytesMax);
     for (const change of changes) queue.pack(change);
     return queue.first;
   }
 
-  #alone(change: Change): Parcel {
+  /** Makes a batch of a single change, without adding the batch to the queue. */
+  batchOf(change: Change): ChangeBatch {
     const { record, asksOutcome, term } = change;
     const isLarge = change.bytes + BATCH_HEADER_BYTES > this.#entryBytesMax;
     const bytes = change.bytes + (isLarge ? 0 : BATCH_HEADER_BYTES);
     const streams = streamsOf(record);
-    return { changes: [change], streams, asksOutcome, bytes, isLarge, term };
+    return { changes: [change], records: [record], streams, asksOutcome, bytes, isLarge, term };
   }
 
-  #tryPack(parcel: Parcel, change: Change): boolean {
-    const { changes, streams } = parcel;
+  #tryPack(batch: ChangeBatch, change: Change): boolean {
+    const { changes, streams } = batch;
     const { record, bytes } = change;
-    if (parcel.isLarge || parcel.bytes + bytes > this.#entryBytesMax) return false;
+    if (batch.isLarge || batch.bytes + bytes > this.#entryBytesMax) return false;
     if (changes.length === BATCH_RECORDS_MAX) return false;
-    // Usually it has the stream of the change before.
+    // A change usually belongs to the same stream as the previous change.
     if (record.kind !== RecordKind.UPDATE || record.object !== streams[streams.length - 1]) {
       const others = streamsOf(record).filter((stream) => !streams.includes(stream));
       if (streams.length + others.length > STREAMS_PER_ENTRY_MAX) return false;
       streams.push(...others);
     }
     changes.push(change);
-    parcel.bytes += bytes;
-    parcel.asksOutcome ||= change.asksOutcome;
-    if (change.term < parcel.term) parcel.term = change.term;
+    batch.records.push(record);
+    batch.bytes += bytes;
+    batch.asksOutcome ||= change.asksOutcome;
+    if (change.term < batch.term) batch.term = change.term;
     return true;
   }
 }

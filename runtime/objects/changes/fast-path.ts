@@ -1,28 +1,31 @@
 /**
- * The straight way of changes: an entry is appended, and played in this thread, in one go.
+ * The fast path appends an entry within the caller's own call, through the lane (shared-memory/lane.ts).
  *
- *   free? ──▶ encode ──▶ append (shared-memory/lane.ts) ──▶ play what came before it ──▶ play it
+ *   tryOpen() ──▶ encode ──▶ append through the lane
  *
- * Whatever could stand against that raises a notice (ThreadTable.notice), or closes the way in this thread.
- * So an undisturbed thread asks one question for all of it. What is declined waits in the outbox.
+ * Many conditions can close the fast path: a closed log, a lost session, a checkpoint that is due, and more.
+ * Checking all of them for each change would be too slow. Instead, any thread that causes such a condition
+ * increments the shared notice count (ThreadTable.notice), or calls invalidate() if only its own fast path is
+ * affected. The conditions are checked again only after that. While the fast path is closed, the outbox uses
+ * its slow path.
  */
 
 import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
-import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataLimit } from '../checkpoints/data-limit.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
-import type { ObjectId, ObjectRecord } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
+import type { ChangeBatch } from './change-queue.ts';
 
-/** Longer entries take their time anyway. */
+/** Larger entries use the slow path, whose overhead is small compared with copying them. */
 const BYTES_MAX = 64 * 1024;
-const CLOSED = Number.NaN;
+/** Compares unequal to every notice count. */
+const INVALID = Number.NaN;
 
-export interface StraightWorld extends ThreadContext {
+export interface FastPathContext extends ThreadContext {
   readonly session: { readonly term: number; isOver(term: number): boolean };
   readonly directory: { readonly drops: number };
   readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;
@@ -30,108 +33,88 @@ export interface StraightWorld extends ThreadContext {
   compactSoon(): void;
 }
 
-/** An entry that is in the log. */
-export interface SentNow {
-  readonly position: Position;
-  /** undefined: others have to finish something before it can be played. */
-  readonly outcomes: readonly RecordOutcome[] | undefined;
-}
-
-export class Straight {
-  readonly #world: StraightWorld;
+export class FastPath {
+  readonly #context: FastPathContext;
   readonly #bytesMax: number;
-  /** The notices when nothing stood against it. */
-  #seen = CLOSED;
-  /** How much this thread may have appended before it has to look again. */
+  /** The notice count at the last successful check. */
+  #notices = INVALID;
+  /** The last check expires when this thread's counters reach these values. */
   #bytesEnd = 0;
   #appendsEnd = 0;
 
-  constructor(world: StraightWorld) {
-    this.#world = world;
-    this.#bytesMax = Math.min(BYTES_MAX, world.client.memory.sizes.entryBytesMax);
-  }
-
-  /** Something begins in this thread that changes have to go on with, or to wait for. */
-  lookAgain(): void {
-    this.#seen = CLOSED;
-  }
-
-  /** Whether there was no notice since the way was last found free. */
-  get isQuiet(): boolean {
-    return this.#world.client.memory.threads.notices() === this.#seen;
-  }
-
-  /** Whether nothing outside of this thread's own calls stands against it. Ask BEFORE each append. */
-  isFree(): boolean {
-    const { counters, memory } = this.#world.client;
-    const isKnown =
-      memory.threads.notices() === this.#seen &&
-      counters.own[APPENDS] < this.#appendsEnd &&
-      counters.own[APPENDED_BYTES] < this.#bytesEnd;
-    return isKnown || (this.#world.client.isStraight && this.#look());
+  constructor(context: FastPathContext) {
+    this.#context = context;
+    this.#bytesMax = Math.min(BYTES_MAX, context.client.memory.sizes.entryBytesMax);
   }
 
   /**
-   * Appends the entry with this number, and plays it. `size`: at least. `asksOutcome`: what others append
-   * until then must be there to be played, so the views' position is held while the outcomes are unknown;
-   * `isHeld`: the caller does that. `only`: no later position will do. undefined: it is not in the log.
+   * Whether the fast path is open: the last check of its conditions is still valid, and nothing is using the
+   * views. If so, the log is open and this thread knows of every dropped object.
    */
-  append(
-    number: number,
-    records: readonly ObjectRecord[],
-    streams: readonly ObjectId[],
-    size: number,
-    asksOutcome: boolean,
-    isHeld = !asksOutcome,
-    only?: Position,
-  ): SentNow | undefined {
-    if (size > this.#bytesMax) return undefined;
-    const { client, playback, holds, precedence } = this.#world;
-    const { sequencer } = client.memory;
-    const { position: from } = playback;
-    const writer = client.incarnation;
-    const payload = encodeBatch(writer, number, records, size);
-    const bytes = payload.length;
-    // BEFORE the look at the trim mark, and that BEFORE the append.
-    if (!isHeld) holds.hold(from);
-    // A view at the tail cannot be behind a trim, and that check is cheaper.
-    const isThere = !asksOutcome || sequencer.isTail(from) || from >= sequencer.trimMark();
-    const isPossible = bytes <= this.#bytesMax && isThere;
-    // Declined also if there was a notice since isFree(): the session may have ended, for example.
-    const position = isPossible
-      ? client.lanes.append(payload, streams, EntryKind.OBJECTS, this.#seen, only)
-      : DECLINED;
-    if (position === DECLINED) {
-      if (!isHeld) holds.release(from);
-      return undefined;
-    }
-    precedence.streams = streams;
-    const outcomes = playback.tryPlayOwn({ writer, number, records, bytes }, position);
-    if (!isHeld && outcomes !== undefined) holds.release(from);
-    return { position, outcomes };
+  get isOpen(): boolean {
+    const { client, playback } = this.#context;
+    const { own } = client.counters;
+    return (
+      !playback.isBusy &&
+      client.memory.threads.notices() === this.#notices &&
+      own[APPENDS] < this.#appendsEnd &&
+      own[APPENDED_BYTES] < this.#bytesEnd
+    );
   }
 
-  #look(): boolean {
-    const { client, link, gate, directory, session, precedence, compaction, limit } = this.#world;
-    // BEFORE everything else: what comes later raises another notice.
-    const seen = client.memory.threads.notices();
-    this.lookAgain();
-    // The thread may make no other calls.
+  /**
+   * Opens the fast path if it is closed and its conditions hold. Returns whether it is open. Starts a
+   * compaction if one is due.
+   */
+  tryOpen(): boolean {
+    if (this.isOpen) return true;
+    const { client, playback } = this.#context;
+    return client.isStraight && !playback.isBusy && this.#revalidate();
+  }
+
+  /** Closes the fast path until tryOpen() has checked its conditions again. */
+  invalidate(): void {
+    this.#notices = INVALID;
+  }
+
+  /**
+   * Appends `batch` as this thread's entry `number`. Call it only AFTER tryOpen() has returned true.
+   * @param onlyAt If given, the entry is appended at this position or not at all.
+   * @returns The entry's position, or DECLINED if nothing was appended.
+   */
+  append(batch: ChangeBatch, number: number, onlyAt?: Position): Position {
+    const { records, streams, bytes } = batch;
+    if (batch.isLarge || bytes > this.#bytesMax) return DECLINED;
+    const { client, precedence } = this.#context;
+    const payload = encodeBatch(client.incarnation, number, records, bytes);
+    // The lane declines if a notice has arrived since tryOpen(), for example because the session has ended.
+    const guard = { notices: this.#notices, onlyAt };
+    const position = client.lanes.append(payload, streams, EntryKind.OBJECTS, guard);
+    if (position !== DECLINED) precedence.streams = streams;
+    return position;
+  }
+
+  #revalidate(): boolean {
+    const { client, link, gate, directory, session, precedence, compaction, limit } = this.#context;
+    // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
+    const notices = client.memory.threads.notices();
+    this.invalidate();
+    // Calls on the fast path skip this housekeeping, and the thread may make no other calls.
     link.restLater();
-    this.#world.compactSoon();
-    const isFree =
+    this.#context.compactSoon();
+    const mayOpen =
       gate.isOpen &&
       // A directory that was restored from a checkpoint may know of more drops than the shared count.
       client.memory.views.drops() <= directory.drops &&
       !session.isOver(session.term) &&
-      !precedence.isOthers &&
+      !precedence.mustYield &&
       !compaction.isBusy &&
       !limit.isNear(this.#bytesMax);
-    if (!isFree) return false;
+    if (!mayOpen) return false;
     const { bytes, appends } = compaction.checksAgainAt;
     this.#bytesEnd = bytes;
     this.#appendsEnd = appends;
-    this.#seen = seen;
+    this.#notices = notices;
     return true;
   }
 }

@@ -1,15 +1,19 @@
 /**
- * Changes on their way to the log. Those made in one turn share entries (protocol.md#one-batch). A thread has
- * one entry under way at a time, so its changes take effect in the order in which they were made; whatever is
- * made meanwhile is sent together afterwards.
+ * Appends a thread's changes to the log and reports their outcomes. Queued changes share entries. A thread
+ * has at most one entry in flight, so its changes take effect in the order in which they were made
+ * (protocol.md#one-batch).
  *
- *   waiting ──▶ the straight way, if it is free
- *          └──▶ make way ──▶ limit? ──▶ parts of what is too long ──▶ append ──▶ outcomes
+ *   batch ─┬─▶ fast path: append within the call ─────────────────────────────┬─▶ play ──▶ report outcomes
+ *          └─▶ slow path: yield to other threads ──▶ check limits ──▶ append ──┘
+ *
+ * To learn the outcome of a change, the thread has to play the log up to its entry. The outbox places a hold
+ * on that part of the log in #begin(), so that no thread trims it, and releases the hold in #end().
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
-import { COMMITTED, type RecordOutcome } from '../base/playback-listener.ts';
+import { DECLINED } from '../../../shared-memory/lane.ts';
+import type { RecordOutcome } from '../base/playback-listener.ts';
 import type { DataLimit } from '../checkpoints/data-limit.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { type CallSteps, ran } from '../playback/call-steps.ts';
@@ -17,160 +21,115 @@ import type { ThreadContext } from '../playback/thread-context.ts';
 import { isExit, isFull, lost, outcomeUnknown, passed } from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
 import { isRefusedByDisk, type Position, Settled } from '../records/log.ts';
-import {
-  type Large,
-  type ObjectRecord,
-  type RecordBatch,
-  RecordKind,
-  recordBytes,
-  streamsOf,
-} from '../records/record.ts';
+import { type Large, type ObjectRecord, type RecordBatch, recordBytes } from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
-import { type Change, type ChangeCompletion, ChangeQueue, type Parcel } from './change-queue.ts';
-import type { Straight } from './fast-path.ts';
+import {
+  type Change,
+  type ChangeBatch,
+  type ChangeCompletion,
+  ChangeQueue,
+} from './change-queue.ts';
+import type { FastPath } from './fast-path.ts';
 
-export interface OutboxWorld
+export interface OutboxContext
   extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'precedence'> {
   readonly limit: Pick<DataLimit, 'isNear' | 'refusalsOf'>;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
-  readonly straight: Pick<Straight, 'isFree' | 'isQuiet' | 'append'>;
+  readonly fastPath: Pick<FastPath, 'tryOpen' | 'append'>;
 }
 
-/** An entry that is in the log. */
-interface Sent extends RecordBatch {
-  readonly position: Position;
+/** An entry of this thread, from just before its append until its changes have been completed. */
+interface OwnEntry extends RecordBatch {
+  readonly batch: ChangeBatch;
+  /** The records in the entry. A large change is replaced by the record that lists its parts. */
+  records: RecordBatch['records'];
+  /** The position that is held for this entry, if any. */
+  readonly held: Position | undefined;
+  /** The outcome of each record, once the entry has been played. */
+  outcomes: readonly RecordOutcome[] | undefined;
 }
 
 export class Outbox {
+  /** The largest encoded size of a change. */
   readonly bytesMax: number;
-  /** Of this thread: each call is made under its present term. */
-  readonly session: OutboxWorld['session'];
-  readonly #world: OutboxWorld;
-  readonly #waiting: ChangeQueue;
+  readonly #context: OutboxContext;
+  readonly #queue: ChangeQueue;
   readonly #appender: RecordAppender;
-  /** By its number, what playback has told of each entry whose outcomes are asked for. */
-  readonly #outcomes = new Map<number, readonly RecordOutcome[] | undefined>();
-  #number = 0;
+  /** The entries whose outcomes playback may report through played(), by their number. */
+  readonly #awaited = new Map<number, OwnEntry>();
+  #lastNumber = 0;
+  /** Whether a batch is on the slow path. */
   #isSending = false;
+  /** Whether the loop in send() is on the stack. */
   #isLooping = false;
-  /** Settled once the outbox is idle; undefined: no call waits for that. */
+  /** Settled when the outbox becomes idle. Undefined if no call is waiting for that. */
   #idle: Settled<void> | undefined;
 
-  constructor(world: OutboxWorld) {
-    this.#world = world;
-    this.#waiting = new ChangeQueue(world.client.memory.sizes.entryBytesMax);
-    this.#appender = new RecordAppender(world.client);
+  constructor(context: OutboxContext) {
+    this.#context = context;
+    this.#queue = new ChangeQueue(context.client.memory.sizes.entryBytesMax);
+    this.#appender = new RecordAppender(context.client);
     this.bytesMax = this.#appender.changeBytesMax;
-    this.session = world.session;
   }
 
-  /** Nothing waits, and nothing is on its way to the log. */
+  /** Whether every change so far has been appended or has failed. */
   get isIdle(): boolean {
-    return !this.#isSending && this.#waiting.first === undefined;
+    return !this.#isSending && this.#queue.first === undefined;
   }
 
-  /**
-   * Whether trySend() may be called now: nothing waits or is on its way, the log is open, no body or apply()
-   * runs, and what Straight asks.
-   */
-  get isOpen(): boolean {
-    const { playback, straight } = this.#world;
-    if (this.#isSending || this.#waiting.first !== undefined) return false;
-    const mayChange = !playback.isOccupied && !playback.isFrozen && !playback.isApplying;
-    return mayChange && straight.isFree();
+  /** The number of batches that wait to be sent. */
+  get queuedBatches(): number {
+    return this.#queue.length;
   }
 
-  /**
-   * While isOpen: sends one change on the straight way. Returns what became of it; a Settled if that is not
-   * known yet; undefined if nothing was sent. `bytes`: of its operations. A commit holds its own snapshot.
-   * `only`: no later position will do.
-   */
-  trySend(
-    record: ObjectRecord,
-    asksOutcome: boolean,
-    bytes: number,
-    term = this.session.term,
-    only?: Position,
-  ): RecordOutcome | Settled<RecordOutcome | undefined> | undefined {
-    if (term < this.session.losses) return undefined;
-    const isHeld = !asksOutcome || record.kind === RecordKind.COMMIT;
-    const { position } = this.#world.playback;
-    const streams = streamsOf(record);
-    const number = this.#number + 1;
-    const { straight, holds } = this.#world;
-    const sent = straight.append(number, [record], streams, bytes, asksOutcome, isHeld, only);
-    if (sent === undefined) return undefined;
-    this.#number = number;
-    if (sent.outcomes !== undefined) return sent.outcomes[0];
-    if (!asksOutcome) return COMMITTED;
-    const outcome = new Settled<RecordOutcome | undefined>();
-    if (isHeld) holds.hold(position);
-    const change = { record, bytes, asksOutcome, completion: outcome, index: 0, term };
-    this.#run(this.#learn([change], number, sent.position, position));
-    return outcome;
-  }
-
-  /** True: the log is open, this thread knows of all drops, and no apply() runs. */
-  get isUndisturbed(): boolean {
-    return this.#world.straight.isQuiet && !this.#world.playback.isApplying;
-  }
-
-  /** Whether something waits that the next change would be sent with. */
-  get hasWaiting(): boolean {
-    return this.#waiting.first !== undefined;
-  }
-
-  /** Settled as soon as the outbox is idle. */
+  /** Returns a Settled that is settled when the outbox next becomes idle. */
   whenIdle(): Settled<void> {
     this.#idle ??= new Settled();
     return this.#idle;
   }
 
-  /** Sends a change after those that wait. Throws what changeOf() throws, and sends nothing then. */
-  submit(
-    record: ObjectRecord,
-    asksOutcome: boolean,
-    completion: ChangeCompletion,
-    term?: number,
-  ): void {
-    this.take(this.changeOf(record, asksOutcome, completion, term));
-    this.send();
-  }
-
-  /** send() sends it. */
-  take(change: Change): void {
-    this.#waiting.pack(change);
-  }
-
-  /** Makes a change that take() accepts. Throws ERR_ENTRY_TOO_LARGE. */
-  changeOf(
-    record: ObjectRecord,
-    asksOutcome: boolean,
-    completion: ChangeCompletion,
-    term = this.session.term,
-    index = 0,
-  ): Change {
+  /** Returns the encoded size of a record. Throws ERR_ENTRY_TOO_LARGE if it exceeds `bytesMax`. */
+  checkSize(record: ObjectRecord): number {
     const bytes = recordBytes(record);
-    if (bytes <= this.bytesMax) return { record, bytes, asksOutcome, completion, index, term };
+    if (bytes <= this.bytesMax) return bytes;
     const text = `a change may have at most ${this.bytesMax} bytes: bytes=${bytes}`;
     throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
   }
 
-  /** Sends what waits. If an entry is under way, the rest follows it. Does not block. */
+  /** Queues a change, which the next send() appends. Its size must have passed checkSize(). */
+  enqueue(change: Change): void {
+    this.#queue.pack(change);
+  }
+
+  /** Queues a change and calls send(). Throws ERR_ENTRY_TOO_LARGE, in which case nothing is queued. */
+  submit(
+    record: ObjectRecord,
+    asksOutcome: boolean,
+    completion: ChangeCompletion,
+    term = this.#context.session.term,
+  ): void {
+    const bytes = this.checkSize(record);
+    this.enqueue({ record, bytes, asksOutcome, completion, index: 0, term });
+    this.send();
+  }
+
+  /**
+   * Sends one change on the fast path, bypassing the queue. The outbox must be idle, and the fast path open.
+   * Returns false if nothing was appended; the change's completion is not called in that case.
+   * @param onlyAt If given, the change is appended at this position or not at all.
+   */
+  trySend(change: Change, onlyAt?: Position): boolean {
+    return this.#tryFastPath(this.#queue.batchOf(change), onlyAt);
+  }
+
+  /** Sends the queued changes, after the entry in flight if there is one. Does not block. */
   send(): void {
-    // On the direct link the append has ended when it returns: a loop, not a recursion.
+    // On the direct link the slow path often finishes at once and calls send() again. Loop, do not recurse.
     if (this.#isLooping) return;
     this.#isLooping = true;
     try {
-      while (!this.#isSending && this.#waiting.first !== undefined) {
-        if (this.#world.straight.isFree() && this.#trySendAll()) continue;
-        this.#isSending = true;
-        this.#run(this.#sendLater(), () => {
-          this.#isSending = false;
-          this.send();
-        });
-      }
+      while (!this.#isSending && this.#queue.first !== undefined) this.#sendFirst();
     } finally {
       this.#isLooping = false;
     }
@@ -180,152 +139,205 @@ export class Outbox {
     idle.done();
   }
 
-  /** Called by playback when it has played an entry of this thread. */
+  /** Called by playback when it has read an entry of this thread from the log and played it. */
   played({ number }: RecordBatch, outcomes: readonly RecordOutcome[]): void {
-    if (this.#outcomes.has(number)) this.#outcomes.set(number, outcomes);
+    const entry = this.#awaited.get(number);
+    if (entry !== undefined) entry.outcomes = outcomes;
   }
 
-  /** Sends what fits in one entry on the straight way. False: nothing was sent. */
-  #trySendAll(): boolean {
-    const { playback, session, straight } = this.#world;
-    const { isLarge, term } = this.#waiting.first!;
-    if (isLarge || term < session.losses) return false;
-    const { changes, streams, bytes, asksOutcome } = this.#waiting.take()!;
-    const { position } = playback;
-    const records = changes.map(({ record }) => record);
-    const number = this.#number + 1;
-    const sent = straight.append(number, records, streams, bytes, asksOutcome);
-    if (sent === undefined) {
-      this.#waiting.putBack(changes);
+  #sendFirst(): void {
+    if (this.#context.fastPath.tryOpen()) {
+      const batch = this.#queue.take();
+      if (batch === undefined || this.#tryFastPath(batch)) return;
+      this.#queue.addFirst(batch);
+    }
+    this.#isSending = true;
+    runSteps(this.#slowPath(), () => {
+      this.#isSending = false;
+      this.send();
+    });
+  }
+
+  /** Appends a batch without waiting for anything. Returns false if nothing was appended. */
+  #tryFastPath(batch: ChangeBatch, onlyAt?: Position): boolean {
+    const { fastPath, playback, session } = this.#context;
+    if (batch.term < session.losses) return false;
+    const { asksOutcome } = batch;
+    const entry = this.#begin(batch, asksOutcome ? playback.position : undefined);
+    // Check the trim mark AFTER placing the hold and BEFORE appending.
+    const isPlayable = !asksOutcome || !this.#isBehindTrim();
+    const position = isPlayable ? fastPath.append(batch, entry.number, onlyAt) : DECLINED;
+    if (position === DECLINED) {
+      this.#end(entry);
       return false;
     }
-    this.#number = number;
-    if (sent.outcomes === undefined && asksOutcome) {
-      this.#run(this.#learn(changes, number, sent.position, position));
-    } else this.#tell(changes, sent.outcomes);
+    this.#appended(entry, position);
     return true;
   }
 
-  /** Goes on as far as there is nothing to wait for. */
-  #run(steps: CallSteps<void>, ended = () => {}): void {
-    const { done, value } = steps.next();
-    if (done) ended();
-    else value.whenSettled(() => this.#run(steps, ended));
-  }
-
-  /** Sends what fits in one entry, whatever that takes. Ends when it is in the log, or never will be. */
-  *#sendLater(): CallSteps<void> {
-    const { client, holds, playback, precedence } = this.#world;
-    yield* this.#makeWay();
-    const parcel = yield* this.#takeAllowed();
-    if (parcel === undefined) return;
-    const { changes, streams, asksOutcome } = parcel;
-    precedence.streams = streams;
-    const held = asksOutcome ? playback.position : client.tail();
-    holds.hold(held);
-    const number = ++this.#number;
-    // A read may play the entry before the append reports back.
-    if (asksOutcome) this.#outcomes.set(number, undefined);
-    let sent: Sent;
+  /** Sends the first batch, waiting wherever necessary. Returns once it is in the log or has failed. */
+  *#slowPath(): CallSteps<void> {
+    const { client, playback, precedence } = this.#context;
+    yield* this.#waitUntilReady();
+    const batch = yield* this.#takeAllowed();
+    if (batch === undefined) return;
+    precedence.streams = batch.streams;
+    // Even without outcomes there is a hold, because a failed append has to search the log for its entry.
+    const entry = this.#begin(batch, batch.asksOutcome ? playback.position : client.tail());
+    // A read may play the entry before the append has completed.
+    if (batch.asksOutcome) this.#awaited.set(entry.number, entry);
+    let position: Position;
     try {
-      sent = yield* this.#append(parcel, number);
+      position = yield* this.#append(entry);
     } catch (error) {
-      this.#outcomes.delete(number);
-      holds.release(held);
-      fail(changes, error);
-      return;
+      this.#end(entry);
+      return fail(batch.changes, error);
     }
-    const { position } = sent;
-    const played = playback.tryPlayOwn(sent, position);
-    const outcomes = this.#outcomes.get(number) ?? played;
-    if (outcomes === undefined && asksOutcome) {
-      return this.#run(this.#learn(changes, number, position, held));
-    }
-    this.#outcomes.delete(number);
-    holds.release(held);
-    this.#tell(changes, outcomes);
+    this.#appended(entry, position);
   }
 
-  /** Continues however that ends: the log itself reports what it refuses. */
-  *#makeWay(): CallSteps<void> {
-    const { client, playback, precedence } = this.#world;
-    const isPassed = playback.position < client.memory.sequencer.trimMark();
+  /** Numbers the entry for a batch, and holds the log from `held` on. */
+  #begin(batch: ChangeBatch, held: Position | undefined): OwnEntry {
+    const { client, holds } = this.#context;
+    if (held !== undefined) holds.hold(held);
+    const { records, bytes } = batch;
+    const number = ++this.#lastNumber;
+    return { writer: client.incarnation, number, records, bytes, batch, held, outcomes: undefined };
+  }
+
+  /** Releases the entry's hold. Called once for each #begin(). */
+  #end({ number, held }: OwnEntry): void {
+    if (held === undefined) return;
+    if (this.#awaited.size > 0) this.#awaited.delete(number);
+    this.#context.holds.release(held);
+  }
+
+  /** Plays an entry that is now in the log, and completes its changes. Both paths end here. */
+  #appended(entry: OwnEntry, position: Position): void {
+    const { changes, asksOutcome } = entry.batch;
+    const played = this.#context.playback.tryPlayOwn(entry, position);
+    const outcomes = entry.outcomes ?? played;
+    if (outcomes === undefined && asksOutcome) return runSteps(this.#playLater(entry, position));
+    this.#end(entry);
+    for (let i = 0; i < changes.length; i++) {
+      const change = changes[i];
+      change.completion.done(change.asksOutcome ? outcomes?.[i] : undefined, change.index);
+    }
+  }
+
+  /** Completes the changes of an entry that cannot be played yet. Later batches do not wait for this. */
+  *#playLater(entry: OwnEntry, position: Position): CallSteps<void> {
+    const { client, playback } = this.#context;
+    const { changes } = entry.batch;
+    this.#awaited.set(entry.number, entry);
+    for (const { asksOutcome, completion, index } of changes) {
+      if (!asksOutcome) completion.done(undefined, index);
+    }
+    let failure: unknown = passed(position);
     try {
-      // To learn the outcome of a change, playback starts from a checkpoint first, and skips no entry.
-      if (isPassed && this.#waiting.first?.asksOutcome)
-        yield* ran(client, playback.playTo(client.tail()));
-      else if (precedence.isOthers) yield* ran(client, precedence.makeWay());
-    } catch {}
+      yield* ran(client, playback.playTo(position + 1));
+    } catch (error) {
+      failure = isExit(error) ? error : outcomeUnknown(position, error);
+    }
+    this.#end(entry);
+    for (const [i, { asksOutcome, completion, index }] of changes.entries()) {
+      if (!asksOutcome) continue;
+      if (entry.outcomes === undefined) completion.failed(failure, index);
+      else completion.done(entry.outcomes[i], index);
+    }
   }
 
-  /** The next changes that the limit allows; undefined: all were refused, or wait again. */
-  *#takeAllowed(): CallSteps<Parcel | undefined> {
-    const { client, limit } = this.#world;
-    let parcel: Parcel | undefined = this.#waiting.take()!;
-    if (limit.isNear(parcel.bytes)) {
-      const { changes } = parcel;
-      try {
-        const refusals = yield* ran(client, limit.refusalsOf(changes));
-        for (const [change, error] of refusals) fail([change], error);
-        parcel = this.#waiting.packed(changes.filter((change) => !refusals.has(change)));
-      } catch {
-        // The append itself reports a log that is closed or broken.
-      }
+  /** Whether entries that this thread has not played yet have been trimmed. */
+  #isBehindTrim(): boolean {
+    const { client, playback } = this.#context;
+    const { sequencer } = client.memory;
+    // Views at the tail cannot be behind a trim, and that check is cheaper.
+    return !sequencer.isTail(playback.position) && playback.position < sequencer.trimMark();
+  }
+
+  /** Catches up after a trim if an outcome is needed, or else yields to a thread that has priority. */
+  *#waitUntilReady(): CallSteps<void> {
+    const { client, playback, precedence } = this.#context;
+    try {
+      // Restore the views from a checkpoint now. After the append, that could skip the entry and its outcome.
+      if (this.#isBehindTrim() && this.#queue.first?.asksOutcome)
+        yield* ran(client, playback.playTo(client.tail()));
+      else if (precedence.mustYield) yield* ran(client, precedence.makeWay());
+    } catch {
+      // The append reports a log that is closed or broken.
     }
-    return parcel && !this.#hasRefused(parcel.changes) ? parcel : undefined;
   }
 
   /**
-   * Refuses changes that were made before this thread could know that its session had ended. The others
-   * wait again.
+   * Takes the first batch from the queue, and rejects the changes that exceed the size limit or whose session
+   * has ended. Returns the remaining changes, or undefined if there is nothing to append now.
    */
-  #hasRefused(changes: readonly Change[]): boolean {
-    const { session } = this.#world;
+  *#takeAllowed(): CallSteps<ChangeBatch | undefined> {
+    const { client, limit } = this.#context;
+    let batch = this.#queue.take();
+    if (batch !== undefined && limit.isNear(batch.bytes)) {
+      const { changes } = batch;
+      try {
+        const refusals = yield* ran(client, limit.refusalsOf(changes));
+        for (const [change, error] of refusals) fail([change], error);
+        batch = this.#queue.repack(changes.filter((change) => !refusals.has(change)));
+      } catch {
+        // The append reports a log that is closed or broken.
+      }
+    }
+    return batch && !this.#rejectExpired(batch.changes) ? batch : undefined;
+  }
+
+  /**
+   * Rejects the changes that were made before this thread could know that its session had ended, and puts the
+   * other changes back in the queue. Returns false, and does nothing, if there is no change to reject.
+   */
+  #rejectExpired(changes: readonly Change[]): boolean {
+    const { session } = this.#context;
     const isOver = ({ term }: Change): boolean => session.isOver(term);
     if (!changes.some(isOver)) return false;
-    this.#waiting.putBack(changes.filter((change) => !isOver(change)));
+    this.#queue.putBack(changes.filter((change) => !isOver(change)));
     for (const change of changes.filter(isOver)) fail([change], session.refusal());
     return true;
   }
 
-  /** Appends the changes in one entry. Throws if they are not in the log, or may not be. */
-  *#append({ changes, streams, isLarge, bytes }: Parcel, number: number): CallSteps<Sent> {
-    const { client } = this.#world;
-    const { incarnation: writer } = client;
-    const records = isLarge
-      ? [yield* this.#inParts(changes[0].record)]
-      : changes.map(({ record }) => record);
+  /** Appends an entry and returns its position. Throws unless the entry is known to be in the log. */
+  *#append(entry: OwnEntry): CallSteps<Position> {
+    const { client } = this.#context;
+    const { writer, number, batch } = entry;
+    if (batch.isLarge) entry.records = [yield* this.#appendParts(batch.records[0])];
     const appended = new Settled<Position>();
-    let position: Position;
     try {
-      const payload = encodeBatch(writer, number, records, isLarge ? 0 : bytes);
-      client.append(payload, streams, false, appended, EntryKind.OBJECTS);
+      const payload = encodeBatch(writer, number, entry.records, batch.isLarge ? 0 : batch.bytes);
+      client.append(payload, batch.streams, false, appended, EntryKind.OBJECTS);
       if (!appended.isSettled()) yield appended;
-      position = appended.take();
+      return appended.take();
     } catch (error) {
-      position = yield* this.#found(number, error);
+      return yield* this.#findAfterFailure(number, error);
     }
-    return { writer, number, records, bytes, position };
   }
 
-  /** If a part is missing, the whole change has no effect. */
-  *#inParts(record: ObjectRecord): CallSteps<Large> {
+  /** Appends the parts of a large change. If that fails, the change is certain to have no effect. */
+  *#appendParts(record: ObjectRecord): CallSteps<Large> {
     try {
-      return yield* ran(this.#world.client, this.#appender.inParts(record, false));
+      return yield* ran(this.#context.client, this.#appender.inParts(record, false));
     } catch (error) {
       throw isFull(error) || isExit(error) || isRefusedByDisk(error) ? error : lost(error);
     }
   }
 
-  /** Where an entry is whose append has failed: a look at the position decides. Throws if it is not there. */
-  *#found(number: number, error: unknown): CallSteps<Position> {
-    const { client } = this.#world;
+  /**
+   * An append that fails with a position may still have written its entry. Reads that position, and returns
+   * it if entry `number` of this thread is there. Throws otherwise.
+   */
+  *#findAfterFailure(number: number, error: unknown): CallSteps<Position> {
+    const { client } = this.#context;
     const position = error instanceof TangoError ? error.position : undefined;
-    // From a gateway, that is only where the entry may be at the earliest.
+    // In a cluster, the position is only a lower bound for where the entry may be.
     if (position === undefined || client.gateway !== undefined) throw error;
     let batch: LoadedBatch;
     try {
-      batch = yield* ran(client, this.#world.playback.loader.load(position));
+      batch = yield* ran(client, this.#context.playback.loader.load(position));
     } catch {
       throw error;
     }
@@ -334,39 +346,13 @@ export class Outbox {
     if (!isOwn) throw lost(error);
     return position;
   }
+}
 
-  /** Ends once the changes of an entry that is in the log have been told what became of them. */
-  *#learn(
-    changes: readonly Change[],
-    number: number,
-    position: Position,
-    held: Position,
-  ): CallSteps<void> {
-    const { client, holds, playback } = this.#world;
-    this.#outcomes.set(number, undefined);
-    this.#tell(changes.filter((one) => !one.asksOutcome));
-    let failure: unknown = passed(position);
-    try {
-      yield* ran(client, playback.playTo(position + 1));
-    } catch (error) {
-      failure = isExit(error) ? error : outcomeUnknown(position, error);
-    }
-    const outcomes = this.#outcomes.get(number);
-    this.#outcomes.delete(number);
-    holds.release(held);
-    for (const [i, { asksOutcome, completion, index }] of changes.entries()) {
-      if (!asksOutcome) continue;
-      if (outcomes === undefined) completion.failed(failure, index);
-      else completion.done(outcomes[i], index);
-    }
-  }
-
-  #tell(changes: readonly Change[], outcomes?: readonly RecordOutcome[]): void {
-    for (let i = 0; i < changes.length; i++) {
-      const { asksOutcome, completion, index } = changes[i];
-      completion.done(asksOutcome ? outcomes?.[i] : undefined, index);
-    }
-  }
+/** Runs `steps` to their end, resuming them each time that what they wait for is settled. */
+function runSteps(steps: CallSteps<void>, ended = () => {}): void {
+  const { done, value } = steps.next();
+  if (done) ended();
+  else value.whenSettled(() => runSteps(steps, ended));
 }
 
 function fail(changes: readonly Change[], error: unknown): void {

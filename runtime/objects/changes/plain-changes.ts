@@ -1,7 +1,10 @@
 /**
- * The changes that a thread makes outside of transactions. Those of one turn are sent together. A change that
- * seems to have no effect takes its place in the line of calls instead: when its turn comes it is looked at
- * again, and appended only if it has an effect by then.
+ * The changes that a thread makes outside of transactions. Async changes made in the same event-loop tick are
+ * sent together; a blocking change is sent at once.
+ *
+ * A change that appears to be a no-op, such as the deletion of a missing key, goes into the call queue
+ * instead. When the calls before it have taken effect it is checked again, and it is appended only if it has
+ * an effect by then.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
@@ -10,19 +13,23 @@ import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, ran } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
-import { streamOf, type Update } from '../records/record.ts';
+import { recordBytes, streamOf, type Update } from '../records/record.ts';
+import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallLine } from './call-queue.ts';
-import type { Change, Outcome } from './change-queue.ts';
+import type { Outcome } from './change-queue.ts';
+import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
 import { TurnPromises } from './turn-promises.ts';
 
 export interface ChangeContext extends ThreadContext {
   readonly line: CallLine;
   readonly outbox: Outbox;
+  readonly fastPath: Pick<FastPath, 'isOpen' | 'tryOpen'>;
+  readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   nameOf(object: number): string;
-  /** Plays on if another thread has dropped an object. */
+  /** Plays the log to its tail if another thread has dropped an object. */
   learnDrops(): void;
-  /** Called after changes: the log may need a checkpoint. */
+  /** Does the housekeeping that follows a change, such as starting a checkpoint that is due. */
   called(isBlocking: boolean): void;
 }
 
@@ -30,135 +37,145 @@ export interface PlainChange {
   readonly participant: ObjectPlayer;
   readonly update: Update;
   readonly asksResult: boolean;
-  /** That of the thread's session; undefined: the present one. */
+  /** The session term under which the change is made. Defaults to the current term. */
   readonly term: number | undefined;
-  /** That of the update. */
+  /** The operation before encoding, if it is available. */
   readonly operation: unknown;
-  /** undefined: the caller does not wait for a disk. */
+  /** Delays the result until it is durable. Undefined if the caller does not wait for the disk. */
   readonly kept: KeptResults | undefined;
 }
 
-/** Longer changes have a promise of their own. */
-const SHORT_BYTES_MAX = 4096;
+/** A larger change does not share its promise with other changes. */
+const SHARED_BYTES_MAX = 4096;
 
 export class PlainChanges {
-  /** Something was called since a read last found all calls in effect: one load for most reads. */
+  /** False if all calls of this thread are known to have taken effect. Most reads check only this flag. */
   mayBePending = false;
-  readonly #world: ChangeContext;
-  #sendsSoon = false;
-  /** Of the changes that flush() will send. */
+  readonly #context: ChangeContext;
+  #isFlushScheduled = false;
+  /** The promises of the changes that the next flush() sends. */
   #promises: TurnPromises | undefined;
 
-  constructor(world: ChangeContext) {
-    this.#world = world;
+  constructor(context: ChangeContext) {
+    this.#context = context;
   }
 
-  /** Sent at the end of the turn, together with whatever else the turn changes. */
+  /** Queues a change. It is sent at the end of this event-loop tick, together with other changes. */
   change(change: PlainChange): Promise<Outcome> {
-    const { link, gate, line, outbox } = this.#world;
-    const { update, kept } = change;
-    let promises: TurnPromises;
-    let queued: Change;
-    let isAlone: boolean;
+    const { link, gate, line, outbox, fastPath, session } = this.#context;
+    const { update: record, asksResult: asksOutcome, kept } = change;
+    let bytes: number;
     try {
-      if (!outbox.isUndisturbed) this.#check(change.participant);
+      if (!fastPath.isOpen) this.#check(change.participant);
       this.mayBePending = true;
-      // With others it costs no entry of its own, so it is sent even if it has no effect.
-      const isWithOthers = line.first === undefined && outbox.hasWaiting;
-      if (!isWithOthers && this.#seemsIdle(change)) {
-        return this.#apart(kept, this.#looked(change));
+      if (!this.#sharesEntry && this.#seemsNoOp(change)) {
+        return this.#promiseOf(kept, this.#sendUnlessNoOp(change));
       }
-      // What waits in the line, or for room, must not keep others from their callers.
-      isAlone = line.first !== undefined || update.end - update.start > SHORT_BYTES_MAX;
-      promises =
-        !isAlone && this.#promises?.takes(kept) ? this.#promises : new TurnPromises(gate, kept);
-      queued = outbox.changeOf(update, change.asksResult, promises, change.term, promises.count);
+      bytes = outbox.checkSize(record);
     } catch (error) {
-      return this.#apart(kept, undefined, error);
+      return this.#promiseOf(kept, undefined, error);
     }
-    // Only until flush(): it belongs to the async context of its first caller.
+    // A change that waits in the call queue, or may wait for space, must not delay the callers of others.
+    const isAlone = line.first !== undefined || record.end - record.start > SHARED_BYTES_MAX;
+    const promises =
+      !isAlone && this.#promises?.takes(kept) ? this.#promises : new TurnPromises(gate, kept);
+    // The promises are shared only until flush(): they belong to the async context of their first caller.
     this.#promises = isAlone ? undefined : promises;
+    const term = change.term ?? session.term;
+    const queued = {
+      record,
+      bytes,
+      asksOutcome,
+      completion: promises,
+      index: promises.count,
+      term,
+    };
     if (line.first !== undefined) line.addChange(queued);
     else {
-      outbox.take(queued);
-      if (!this.#sendsSoon) link.atTurnEnd(this.flush);
-      this.#sendsSoon = true;
+      outbox.enqueue(queued);
+      if (!this.#isFlushScheduled) link.atTurnEnd(this.flush);
+      this.#isFlushScheduled = true;
     }
     return promises.add();
   }
 
-  /** The promise of a change that takes `steps` of its own, or is refused with `error`. */
-  #apart(
-    kept: KeptResults | undefined,
-    steps?: CallSteps<Outcome>,
-    error?: unknown,
-  ): Promise<Outcome> {
-    const caller = new TurnPromises(this.#world.gate, kept);
-    const result = caller.add();
-    if (steps === undefined) caller.failed(error);
-    else this.#world.line.call(steps, caller);
-    return this.#world.link.inTurns(result);
-  }
-
-  /** As change, but returns the result; blocks. */
+  /** Makes a change, blocks until it has taken effect, and returns its result. */
   changeSync(change: PlainChange): unknown {
-    const { link, gate, line, outbox } = this.#world;
-    const { participant, update, asksResult, term } = change;
-    const isOpen = line.first === undefined && outbox.isOpen;
-    if (!isOpen) {
-      this.#check(participant);
+    const { link, gate, line, outbox, fastPath, session } = this.#context;
+    const { update: record, asksResult: asksOutcome } = change;
+    const isFast = !line.isPending && fastPath.tryOpen();
+    if (!isFast) {
+      this.#check(change.participant);
       if (line.first !== undefined) this.settle();
     }
-    const isIdle = this.#seemsIdle(change);
-    const told =
-      isOpen && !isIdle
-        ? outbox.trySend(update, asksResult, update.end - update.start, term)
-        : undefined;
-    if (told === undefined || told instanceof Settled) {
-      return resultOf(this.#settled(change, isIdle, told));
-    }
-    if (change.kept !== undefined) gate.runSync(link.awaitKept);
-    return asksResult ? resultOf(told) : undefined;
-  }
-
-  /** Blocks until the change has ended. `sent`: it is in the log already. */
-  #settled(change: PlainChange, isIdle: boolean, sent: Settled<Outcome> | undefined): Outcome {
-    const { link, gate, line, outbox, called } = this.#world;
-    const { update, asksResult, term } = change;
-    const outcome = sent ?? new Settled<Outcome>();
-    if (isIdle) {
-      line.call(this.#looked(change), outcome);
+    const outcome = new Settled<Outcome>();
+    if (this.#seemsNoOp(change)) {
+      line.call(this.#sendUnlessNoOp(change), outcome);
       if (!outcome.isSettled()) line.settle();
-    } else {
-      if (sent === undefined) outbox.submit(update, asksResult, outcome, term);
-      if (!outcome.isSettled()) link.drive(outcome.isSettled);
+      return this.#finishSync(outcome, change.kept);
     }
-    called(true);
-    return gate.runSync(() => link.takeKept(outcome, change.kept));
+    const bytes = recordBytes(record);
+    const term = change.term ?? session.term;
+    const isSent =
+      isFast && outbox.trySend({ record, bytes, asksOutcome, completion: outcome, index: 0, term });
+    if (isSent && outcome.isSettled()) {
+      if (change.kept !== undefined) gate.runSync(link.awaitKept);
+      return resultOf(outcome.take());
+    }
+    if (!isSent) outbox.submit(record, asksOutcome, outcome, term);
+    if (!outcome.isSettled()) link.drive(outcome.isSettled);
+    return this.#finishSync(outcome, change.kept);
   }
 
-  /** Sends what this turn has changed so far. */
+  /** Sends the changes that have been queued in this event-loop tick. */
   readonly flush = (): void => {
-    if (!this.#sendsSoon) return;
-    this.#sendsSoon = false;
+    if (!this.#isFlushScheduled) return;
+    this.#isFlushScheduled = false;
     this.#promises = undefined;
-    this.#world.outbox.send();
-    this.#world.called(false);
-    this.#world.link.kick();
+    this.#context.outbox.send();
+    this.#context.called(false);
+    this.#context.link.kick();
   };
 
-  /** Blocks until all that this thread has called has taken effect. */
+  /** Blocks until all earlier calls of this thread have taken effect. */
   settle(): void {
-    const { line } = this.#world;
+    const { line } = this.#context;
     this.flush();
     line.settle();
     this.mayBePending = line.isPending;
   }
 
-  /** apply() may change its own view and nothing else: it runs in every thread, and possibly again. */
+  /** Whether the next change would join a queued batch. Sending it is then cheap even if it is a no-op. */
+  get #sharesEntry(): boolean {
+    const { line, outbox } = this.#context;
+    return line.first === undefined && outbox.queuedBatches > 0;
+  }
+
+  /** Returns an unshared promise for a change. It runs `steps` or, without steps, rejects with `error`. */
+  #promiseOf(
+    kept: KeptResults | undefined,
+    steps?: CallSteps<Outcome>,
+    error?: unknown,
+  ): Promise<Outcome> {
+    const caller = new TurnPromises(this.#context.gate, kept);
+    const result = caller.add();
+    if (steps === undefined) caller.failed(error);
+    else this.#context.line.call(steps, caller);
+    return this.#context.link.inTurns(result);
+  }
+
+  /** Ends a blocking change that the fast path did not complete. Returns its result or throws its error. */
+  #finishSync(outcome: Settled<Outcome>, kept: KeptResults | undefined): unknown {
+    const { link, gate, called } = this.#context;
+    called(true);
+    return resultOf(gate.runSync(() => link.takeKept(outcome, kept)));
+  }
+
+  /** Throws if the object cannot be changed now. An open fast path implies that these checks pass. */
   #check(participant: ObjectPlayer): void {
-    const { gate, playback, learnDrops } = this.#world;
+    const { gate, playback, learnDrops } = this.#context;
     gate.check();
+    // apply() runs in every thread, possibly more than once, so it may change nothing but its own view.
     if (playback.isApplying) {
       throw new TangoError('ERR_UNSUPPORTED', 'apply() must not change an object through the log');
     }
@@ -167,40 +184,40 @@ export class PlainChanges {
     if (failure?.code === 'ERR_DROPPED') throw failure;
   }
 
-  /** Whether the change seems to have no effect, as far as that is known without waiting for anything. */
-  #seemsIdle({ participant, update, operation, term }: PlainChange): boolean {
+  /** Whether the change appears to have no effect, as far as that can be determined without waiting. */
+  #seemsNoOp({ participant, update, operation, term }: PlainChange): boolean {
     if (operation !== undefined && !participant.mayLackEffect(operation)) return false;
-    const { link, line, outbox, playback } = this.#world;
-    const { client } = link;
-    // For certain only with client.isTail(); an effect is looked for again in #looked().
+    const { client, playback, session } = this.#context;
+    // This is less exact than client.isTail(), which is safe because #sendUnlessNoOp() checks again.
     const isTail = client.memory.sequencer.isTail(playback.position);
-    if (!isTail) this.#playNewsOf(streamOf(update.object));
+    if (!isTail) this.#playIfChanged(streamOf(update.object));
     if (participant.hasEffect(update, operation)) return false;
-    // It is refused, so that the thread learns of its loss.
-    if (outbox.session.isOver(term ?? outbox.session.term)) return false;
-    // With others it costs no entry of its own, and need not wait for them.
-    const isShared = line.first === undefined && outbox.hasWaiting;
-    return !isShared && !client.flight.isOnStack;
+    // Send the change so that it is rejected, and the caller learns that the session has ended.
+    if (session.isOver(term ?? session.term)) return false;
+    return !this.#sharesEntry && !client.flight.isOnStack;
   }
 
-  #playNewsOf(stream: StreamId): void {
-    const { link, playback } = this.#world;
-    const { memory } = link.client;
-    const tail = link.client.tail();
-    const next = memory.sequencer.nextOf({ has: (one) => one === stream }, playback.position, tail);
+  /** Plays the log without waiting, if `stream` may have entries that this thread has not played. */
+  #playIfChanged(stream: StreamId): void {
+    const { client, playback } = this.#context;
+    const { sequencer } = client.memory;
+    const tail = client.tail();
+    const next = sequencer.nextOf({ has: (one) => one === stream }, playback.position, tail);
     if (next < tail) playback.tryPlayTo(tail);
   }
 
-  /** What was called before has taken effect. `term`: as of the call. */
-  *#looked(
+  /**
+   * Catches up with the log, and appends the change only if it has an effect then. Runs in the call queue,
+   * after all earlier calls. `ownTerm` is a parameter so that it is evaluated when the change is made.
+   */
+  *#sendUnlessNoOp(
     { participant, update, asksResult, term }: PlainChange,
-    ownTerm = term ?? this.#world.outbox.session.term,
+    ownTerm = term ?? this.#context.session.term,
   ): CallSteps<Outcome> {
-    const { link, outbox, playback } = this.#world;
-    const { client } = link;
+    const { client, outbox, playback, session } = this.#context;
     if (client.gateway !== undefined) yield* ran(client, client.gateway.sync());
     yield* caughtUp(client, playback);
-    if (!participant.hasEffect(update) && !outbox.session.isOver(ownTerm)) {
+    if (!participant.hasEffect(update) && !session.isOver(ownTerm)) {
       return asksResult ? { committed: true, results: [participant.make(update)] } : undefined;
     }
     const outcome = new Settled<Outcome>();

@@ -16,7 +16,7 @@ const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
 const FAILURE_PAUSE_MS = 1000;
 
-export interface TimeWorld extends ThreadContext {
+export interface TimeContext extends ThreadContext {
   readonly transactions: Transactions;
   readonly hosted: {
     readonly isOpening: boolean;
@@ -25,7 +25,7 @@ export interface TimeWorld extends ThreadContext {
 }
 
 export class Timekeeper implements ObjectTime {
-  readonly #world: TimeWorld;
+  readonly #context: TimeContext;
   /** For each, when it may be swept again after a failure. */
   readonly #watched = new Map<Swept, number>();
   /** ViewTable.watches() at the last call of tend(). */
@@ -33,52 +33,52 @@ export class Timekeeper implements ObjectTime {
   /** The timer is set, or its look is under way. */
   #isLooking = false;
 
-  constructor(world: TimeWorld) {
-    this.#world = world;
+  constructor(context: TimeContext) {
+    this.#context = context;
   }
 
   get body(): RunningBody | undefined {
-    return this.#world.transactions.current;
+    return this.#context.transactions.current;
   }
 
   get isReadOnly(): boolean {
-    return this.#world.transactions.isReadOnly;
+    return this.#context.transactions.isReadOnly;
   }
 
   now(): number {
-    if (this.#world.playback.isApplying) return Number.NEGATIVE_INFINITY;
-    const { current } = this.#world.transactions;
+    if (this.#context.playback.isApplying) return Number.NEGATIVE_INFINITY;
+    const { current } = this.#context.transactions;
     if (current === undefined) return Date.now();
     // The attempt that sets a thread's first deadline began without a look at the clock.
     return (current.beganAt ??= Date.now());
   }
 
   learnDeadlines(): void {
-    const { client, gate, playback, play } = this.#world;
+    const { client, gate, playback, play } = this.#context;
     if (client.memory.views.watches() === 0 && client.gateway === undefined) return;
     if (gate.isOpen && !playback.isFrozen && !playback.isApplying) play();
   }
 
   inBackground(body: () => void, ended: (error?: unknown) => void): void {
-    this.#world.transactions.inBackground(body, ended);
+    this.#context.transactions.inBackground(body, ended);
   }
 
   watch(swept: Swept): void {
-    this.#world.transactions.clock ??= () => Date.now();
+    this.#context.transactions.clock ??= () => Date.now();
     this.#watched.set(swept, 0);
-    this.#world.client.memory.views.addWatch();
+    this.#context.client.memory.views.addWatch();
     this.#lookIn(LOOK_MS);
   }
 
   /** Call now and then: an idle thread has to learn of deadlines, since the one that set them may end. */
   tend(): void {
-    const watches = this.#world.client.memory.views.watches();
+    const watches = this.#context.client.memory.views.watches();
     if (watches !== this.#watches) this.#lookIn(0);
     this.#watches = watches;
   }
 
   #lookIn(ms: number): void {
-    if (this.#isLooking || !this.#world.gate.isOpen) return;
+    if (this.#isLooking || !this.#context.gate.isOpen) return;
     this.#isLooking = true;
     setTimeout(async () => {
       // The next read reports what keeps the views from following.
@@ -90,7 +90,7 @@ export class Timekeeper implements ObjectTime {
 
   /** Resolves to the pause before the next look. */
   async #look(): Promise<number> {
-    const { hosted, follow } = this.#world;
+    const { hosted, follow } = this.#context;
     await follow();
     let endMs: number | undefined;
     for (const [swept, fromMs] of this.#watched) {

@@ -38,7 +38,7 @@ export class Transaction {
   /** The object of each change. */
   #owners: Participant[] = NO_ELEMENTS;
   /** The size of all changes. */
-  bytes = 0;
+  #bytes = 0;
   /** The index of the first change that has an effect. */
   #firstEffect = NO_EFFECT;
   /** The index of each object's first change. */
@@ -171,7 +171,7 @@ export class Transaction {
   }
 
   #add(participant: Participant, update: Update, hasEffect: boolean): void {
-    const bytes = this.bytes + 1 + update.end - update.head;
+    const bytes = this.#bytes + 1 + update.end - update.head;
     if (bytes > this.#bytesMax) {
       const text = `a transaction may change at most ${this.#bytesMax} bytes: divide it into several`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
@@ -187,7 +187,7 @@ export class Transaction {
       this.#owners.push(participant);
     }
     if (hasEffect && first < this.#firstEffect) this.#firstEffect = first;
-    this.bytes = bytes;
+    this.#bytes = bytes;
   }
 
   #addObject(): void {
@@ -200,7 +200,7 @@ export class Transaction {
 
   /** Forgets the changes from this one on. Returns the objects that they concern. */
   #forget(first: number): Set<Participant> {
-    for (const update of this.#changes.splice(first)) this.bytes -= recordBytes(update);
+    for (const update of this.#changes.splice(first)) this.#bytes -= recordBytes(update);
     this.#firsts = this.#firsts.filter((one) => one < first);
     if (this.#firstEffect >= first) this.#firstEffect = NO_EFFECT;
     return new Set(this.#owners.splice(first));

@@ -9,9 +9,7 @@ import { RecordKind } from '../records/record.ts';
 export function* abortedFrom(
   client: LogClient,
   playback: Playback,
-  from: Position,
-  covered: Position,
-  limitBefore: Position,
+  { limit: from, covered, limitBefore }: Omit<KnownVerdicts, 'aborted'>,
 ): Procedure<KnownVerdicts> {
   const { loader, judge } = playback;
   const aborted: [Position, number][] = [];
@@ -32,5 +30,5 @@ export function* abortedFrom(
     }
   }
   if (limit === from) return { covered, limit, limitBefore, aborted };
-  return yield* abortedFrom(client, playback, limit, covered, limitBefore);
+  return yield* abortedFrom(client, playback, { limit, covered, limitBefore });
 }

@@ -9,11 +9,9 @@
  * outrun it.
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
-import { TangoError } from '../../../common/tango-error.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import {
-  describeSizes,
   type Position,
   type Procedure,
   pause,
@@ -22,33 +20,27 @@ import {
   untilTrimsKept,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
+import { Backpressure, OVERSHOOT } from './backpressure.ts';
 import type { CheckpointRequests } from './checkpoint-requests.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { HistoryTrimmer } from './history-trimmer.ts';
 import { LogGarbage } from './log-garbage.ts';
-import type { CheckpointWorld } from './state-encoder.ts';
+import type { CheckpointContext } from './state-encoder.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /**
  * Checkpoints then add at most half to the bytes written, and a restart reads at most three times the data.
  */
 const GARBAGE_PER_COST = 2;
-const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
-/** The same as a share of a small capacity. */
-const GARBAGE_SHARE_MIN = 1 / 32;
 /** The default history, as a share of the limit, for a low and for a high `compaction.trigger`. */
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 /** A log that fills this share of its capacity or of its positions is too long. */
 const [BYTES_SHARE, POSITIONS_SHARE] = [7 / 8, 1 / 2];
-/** How far a checkpoint under way, or a transaction that holds the log, may take it beyond its limit. */
-const OVERSHOOT = 1.5;
 /** How often a thread checks the rules while it appends the least garbage. */
 const CHECKS = 16;
 const WAIT_MS = 1;
-/** How long a change waits for another thread's transaction, or for memory to be reclaimed. */
-const HELD_MS_MAX = 5000;
 
-export interface CompactionContext extends CheckpointWorld {
+export interface CompactionContext extends CheckpointContext {
   readonly checkpointer: Checkpointer;
   readonly requests: CheckpointRequests;
 }
@@ -57,6 +49,7 @@ export class Compaction {
   /** False: the application writes checkpoints and trims. */
   readonly isOn: boolean;
   readonly history: HistoryTrimmer;
+  readonly backpressure: Backpressure;
   /** This thread's counters at which isDue() checks the rules again. The first check comes at once. */
   checksAgainAt = { bytes: 0, appends: 0 };
   readonly #context: CompactionContext;
@@ -70,12 +63,8 @@ export class Compaction {
   #retryAt = 0;
   /** The tail when a waiting change last made this thread compact. */
   #retriedAt: Position = -1;
-  /** The tail after the last checkpoint that was written only because a change had no space. */
-  #forcedAt: Position = -1;
   /** What tend() saw last. */
   #tended = { position: 0, pin: Number.POSITIVE_INFINITY };
-  /** A hold that has kept a change waiting in vain. Later changes do not wait for it. */
-  #stuckHold: Position | undefined;
 
   /** `trigger`: the option `compaction.trigger`; 0: there is no compaction. */
   constructor(context: CompactionContext, trigger: number) {
@@ -86,7 +75,13 @@ export class Compaction {
     this.isOn = trigger > 0;
     this.history = new HistoryTrimmer(context, historyBytes);
     this.#garbage = new LogGarbage(context);
+    this.backpressure = new Backpressure(context, this, this.#garbage);
     this.#writer = new WriterWatch(context.client);
+  }
+
+  /** Whether run() is in progress in this thread. */
+  get isRunning(): boolean {
+    return this.#isRunning;
   }
 
   /** Whether this thread is compacting, or is encoding states for another thread's checkpoint. */
@@ -114,7 +109,7 @@ export class Compaction {
     const checks =
       appendedBytes >= this.checksAgainAt.bytes || appends >= this.checksAgainAt.appends;
     if (checks) {
-      const bytes = this.#garbageMin() / CHECKS;
+      const bytes = this.#garbage.bytesMin() / CHECKS;
       this.checksAgainAt = {
         bytes: appendedBytes + bytes,
         appends: appends + bytes / client.space.footprint(0, 1),
@@ -156,11 +151,23 @@ export class Compaction {
     }
   }
 
+  /** Calls run(), but stops waiting if the disk refuses writes: the checkpoint may never end. */
+  *runForSpace(isForced = false): Procedure<void> {
+    const { client } = this.#context;
+    // Deletions may have made a checkpoint possible that has failed before.
+    if (this.#garbage.costMax() <= client.space.free() && this.#retriedAt !== client.tail())
+      this.#retryAt = 0;
+    const ended = new Settled<void>();
+    client.run(this.run(isForced), ended);
+    yield* untilRefused(client, ended.isSettled);
+    this.#retriedAt = client.tail();
+  }
+
   /** For `tango.checkpoint`. Throws ERR_LOG_FULL if nothing trims a log that is far beyond its limit. */
   *checkpoint(): Procedure<Position> {
     const { checkpointer, client } = this.#context;
     if (!this.isOn && client.space.used() > OVERSHOOT * client.space.limit)
-      throw this.spaceError(this.#garbage.cost());
+      throw this.backpressure.spaceError(this.#garbage.cost());
     if (this.isOn && this.#isTrimDue()) yield* this.#trim();
     const covered = yield* checkpointer.checkpoint();
     yield* this.#afterCheckpoint();
@@ -179,73 +186,6 @@ export class Compaction {
     const written = client.counters.checkpoints;
     yield* checkpointer.tryWrite(isDue, {});
     if (client.counters.checkpoints !== written) yield* this.#trim();
-  }
-
-  /** Whether a change of `bytes` would exceed the limit, or take the space that the next checkpoint needs. */
-  lacksSpace(bytes: number, overshoot = this.isOn && this.isWriting ? OVERSHOOT : 1): boolean {
-    const { space, memory } = this.#context.client;
-    const positions = memory.sequencer.tail() - memory.sequencer.trimMark();
-    if (
-      space.used() + bytes > overshoot * space.limit ||
-      positions > BYTES_SHARE * space.positionsMax
-    )
-      return true;
-    return bytes + (this.isOn ? this.#garbage.costMax() : 0) > space.free();
-  }
-
-  /** Compacts, or waits for the thread that does, until a change of `bytes` has space. False: it has none. */
-  *makeSpace(bytes: number): Procedure<boolean> {
-    const { client, holds, lowestHold } = this.#context;
-    const { sequencer } = client.memory;
-    let endMs = client.context.now() + HELD_MS_MAX;
-    // If the disk refuses writes, the append reports that.
-    for (; this.lacksSpace(bytes) && sequencer.refused() === 0; yield* pause(WAIT_MS)) {
-      if (!this.isOn) return false;
-      const trimMark = sequencer.trimMark();
-      yield* this.#runUnlessRefused();
-      if (!this.lacksSpace(bytes)) return true;
-      if (this.#isRunning || this.isWriting || sequencer.trimMark() !== trimMark) {
-        endMs = client.context.now() + HELD_MS_MAX;
-        continue;
-      }
-      if (!this.lacksSpace(bytes, OVERSHOOT)) return true;
-      const hold = lowestHold();
-      const isHeld = client.space.used(hold) >= this.#garbageMin();
-      // The change may be the commit that ends the hold.
-      if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
-      // A change that was under way may have kept the last checkpoint from replacing anything.
-      if (!isHeld && !client.space.isBoundByDisk() && this.#forcedAt !== client.tail()) {
-        yield* this.#runUnlessRefused(true);
-        if (!this.isWriting) this.#forcedAt = client.tail();
-        continue;
-      }
-      const mayEnd = client.space.isReclaiming() || (isHeld && hold !== this.#stuckHold);
-      if (mayEnd && client.context.now() < endMs) continue;
-      this.#stuckHold = hold;
-      return false;
-    }
-    return true;
-  }
-
-  /** The error for a change of `bytes` for which makeSpace() has found no space. */
-  spaceError(bytes: number): TangoError {
-    const { space } = this.#context.client;
-    const used = space.used();
-    const reserved = this.isOn ? this.#garbage.costMax() : 0;
-    const sizes = describeSizes(bytes, used, Math.min(space.limit, used + space.free() - reserved));
-    if (space.isBoundByDisk()) {
-      const text = `the disk is too full for the change and the next checkpoint: ${sizes}`;
-      return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
-    }
-    const cause = this.isOn
-      ? 'end the transaction or backup that holds it'
-      : 'call checkpoint() and forget()';
-    const text = `the log has reached its limit, ${space.describeLimit()}, and cannot be trimmed: ${sizes}`;
-    return new TangoError('ERR_LOG_FULL', `${text}; ${cause}, or ${space.adviceOnLimit()}`);
-  }
-
-  #garbageMin(): number {
-    return Math.min(GARBAGE_BYTES_MIN, GARBAGE_SHARE_MIN * this.#context.client.space.capacity());
   }
 
   /** Whether the log from `position` on leaves too little space or too few positions. */
@@ -268,7 +208,10 @@ export class Compaction {
     const garbage = this.#garbage;
     if (client.memory.usage.total() < this.#retryAt) return false;
     const isTooLong = this.#isTooLong(garbage.start);
-    const least = Math.max(this.#garbageMin(), isTooLong ? 0 : GARBAGE_PER_COST * garbage.cost());
+    const least = Math.max(
+      this.#garbage.bytesMin(),
+      isTooLong ? 0 : GARBAGE_PER_COST * garbage.cost(),
+    );
     const lacksPositions =
       client.memory.sequencer.tail() - garbage.start > POSITIONS_SHARE * client.space.positionsMax;
     // What a transaction or a backup holds is not replaced.
@@ -284,7 +227,7 @@ export class Compaction {
     try {
       yield* checkpointer.tryWrite(() => isForced || this.#isCheckpointDue(), { takesOver });
     } catch (error) {
-      this.#retryAt = client.memory.usage.total() + this.#garbageMin();
+      this.#retryAt = client.memory.usage.total() + this.#garbage.bytesMin();
       throw error;
     }
   }
@@ -298,24 +241,12 @@ export class Compaction {
     const { client } = this.#context;
     const { sequencer, usage } = client.memory;
     const trimMark = sequencer.trimMark();
-    this.#trimAt = usage.total() + this.#garbageMin();
+    this.#trimAt = usage.total() + this.#garbage.bytesMin();
     // A pin that limits this trim may be gone before tend() has seen it.
     this.#tended.pin = Math.min(this.#tended.pin, this.history.lowestPin());
     yield* this.history.trim(this.#isTooLong);
     // The disk's free space grows only when the file has recorded the trim.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())
       yield* untilTrimsKept(client);
-  }
-
-  /** Calls run(), but stops waiting if the disk refuses writes: the checkpoint may never end. */
-  *#runUnlessRefused(isForced = false): Procedure<void> {
-    const { client } = this.#context;
-    // Deletions may have made a checkpoint possible that has failed before.
-    if (this.#garbage.costMax() <= client.space.free() && this.#retriedAt !== client.tail())
-      this.#retryAt = 0;
-    const ended = new Settled<void>();
-    client.run(this.run(isForced), ended);
-    yield* untilRefused(client, ended.isSettled);
-    this.#retriedAt = client.tail();
   }
 }

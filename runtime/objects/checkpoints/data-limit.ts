@@ -32,7 +32,7 @@ const RETRY_MS = 10;
 
 interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
-  readonly compaction: Pick<Compaction, 'isOn' | 'lacksSpace' | 'makeSpace' | 'spaceError'>;
+  readonly compaction: Pick<Compaction, 'isOn' | 'backpressure'>;
   readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
   /** The time by which entries expire. */
   now(): number;
@@ -65,7 +65,7 @@ export class DataLimit {
   /** Whether changes of `bytes` have to go through refusalsOf(). */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
-    if (compaction.lacksSpace(bytes)) return true;
+    if (compaction.backpressure.lacksSpace(bytes)) return true;
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
@@ -97,9 +97,9 @@ export class DataLimit {
       }
     }
     if (allowedBytes === 0) return refusals;
-    const spaceError = (yield* compaction.makeSpace(allowedBytes))
+    const spaceError = (yield* compaction.backpressure.makeSpace(allowedBytes))
       ? undefined
-      : compaction.spaceError(allowedBytes);
+      : compaction.backpressure.spaceError(allowedBytes);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
       if (spaceError && growths[i].bytes >= 0 && !refusals.has(change))

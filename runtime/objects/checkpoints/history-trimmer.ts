@@ -6,10 +6,10 @@ import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-l
 import { type Position, type Procedure, trimPrefix } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import { replacedBy, replacedTo } from './replaced-range.ts';
-import type { CheckpointWorld } from './state-encoder.ts';
+import type { CheckpointContext } from './state-encoder.ts';
 
 export class HistoryTrimmer {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   readonly #historyBytes: number;
   readonly #checkpoints = new KnownCheckpoints();
   /** Checkpoints below it cannot be found, because the file is damaged there. */
@@ -17,20 +17,20 @@ export class HistoryTrimmer {
   /** What replacedBy() has returned for the checkpoints at these positions: it reads a whole checkpoint. */
   readonly #replaced = new Map<Position, Position>();
 
-  constructor(world: CheckpointWorld, historyBytes: number) {
-    this.#world = world;
+  constructor(context: CheckpointContext, historyBytes: number) {
+    this.#context = context;
     this.#historyBytes = historyBytes;
   }
 
   /** The lowest position that open feeds and snapshots need, in any thread; Infinity: none. */
   lowestPin(): Position {
-    const { threads, views } = this.#world.client.memory;
+    const { threads, views } = this.#context.client.memory;
     return views.lowestPin(threads.count, (thread) => threads.state(thread) === ThreadState.ALIVE);
   }
 
   /** Call after writing a checkpoint: other threads need not read what it replaces any more. */
   *advanceStateStart(): Procedure<void> {
-    const { client, playback } = this.#world;
+    const { client, playback } = this.#context;
     const newest = yield* newestCheckpoint(client, playback.loader);
     if (newest !== undefined) client.memory.usage.raiseStateStart(yield* this.#replacedBy(newest));
   }
@@ -40,7 +40,7 @@ export class HistoryTrimmer {
    * pinned. Trims further, up to the newest one, while `isTooLong` for what would be left.
    */
   *trim(isTooLong: (from: Position) => boolean): Procedure<void> {
-    const { client, lowestHold } = this.#world;
+    const { client, lowestHold } = this.#context;
     const trimMark = client.memory.sequencer.trimMark();
     const isForced = isTooLong(trimMark);
     if (client.space.used() < this.#historyBytes && !isForced) return;
@@ -63,7 +63,7 @@ export class HistoryTrimmer {
     table: CheckpointTable,
     trimMark: Position,
   ): { needed: PlacedVerdicts[]; isComplete: boolean } {
-    const { space } = this.#world.client;
+    const { space } = this.#context.client;
     const pin = this.lowestPin();
     const needed: PlacedVerdicts[] = [];
     let [history, after, isComplete] = [0, 0, false];
@@ -84,13 +84,13 @@ export class HistoryTrimmer {
 
   /** Trims below `position`, as far as no object and no transaction under way needs what is there. */
   *forget(position: Position): Procedure<void> {
-    const { client, playback } = this.#world;
+    const { client, playback } = this.#context;
     yield* this.#trimTo(Math.min(position, yield* replacedTo(client, playback.loader)));
   }
 
   /** Trims nothing if a pin below `unpinnedTo` appears while the trim waits for the disk. */
   *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
-    const { client, lowestHold } = this.#world;
+    const { client, lowestHold } = this.#context;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;
     const lowestNeeded = (): Position => (this.lowestPin() < unpinnedTo ? 0 : lowestHold());
     yield* trimPrefix(client, position, lowestNeeded);
@@ -100,7 +100,7 @@ export class HistoryTrimmer {
 
   /** 0 if the checkpoint is trimmed or damaged. */
   *#replacedBy(checkpoint: PlacedVerdicts): Procedure<Position> {
-    const { client, playback } = this.#world;
+    const { client, playback } = this.#context;
     let replaced = this.#replaced.get(checkpoint.position);
     try {
       replaced ??= (yield* unlessTrimmed(replacedBy(client, playback.loader, checkpoint))) ?? 0;
@@ -113,7 +113,7 @@ export class HistoryTrimmer {
 
   /** Damage in the history must not stop trimming: that is what removes it in the end. */
   *#table(): Procedure<CheckpointTable> {
-    const { client, playback } = this.#world;
+    const { client, playback } = this.#context;
     for (;;) {
       try {
         return yield* this.#checkpoints.from(client, playback.loader, () => this.#readableFrom);

@@ -6,7 +6,11 @@ import { lowestIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
-import type { CheckpointWorld } from './state-encoder.ts';
+import type { CheckpointContext } from './state-encoder.ts';
+
+/** The least garbage. */
+const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
+const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */
 interface Last {
@@ -22,7 +26,7 @@ interface Last {
 const NONE: Last = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
 
 export class LogGarbage {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   #last = NONE;
   /** The size of each state in the last checkpoint, and the number of elements that its view had since. */
   #sizes = new Map<ObjectId, number>();
@@ -30,8 +34,8 @@ export class LogGarbage {
   /** The share of the last checkpoint's data that seems to be left. */
   #remaining = 1;
 
-  constructor(world: CheckpointWorld) {
-    this.#world = world;
+  constructor(context: CheckpointContext) {
+    this.#context = context;
   }
 
   checkpointed({ sections, limit, relocated }: CheckpointIndex): void {
@@ -40,7 +44,7 @@ export class LogGarbage {
     if (lowest < Number.POSITIVE_INFINITY && relocated === undefined) return;
     this.#sizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     const cost =
-      new RecordAppender(this.#world.client).footprintOf(this.#sizes.values()) + (relocated ?? 0);
+      new RecordAppender(this.#context.client).footprintOf(this.#sizes.values()) + (relocated ?? 0);
     const dataBytes = dataBytesOf(this.#sizes.values(), relocated);
     this.#last = {
       limit,
@@ -51,7 +55,7 @@ export class LogGarbage {
     };
     this.#remaining = 1;
     this.#counts.clear();
-    for (const [object, player] of this.#world.playback.players) this.opened(object, player);
+    for (const [object, player] of this.#context.playback.players) this.opened(object, player);
   }
 
   opened(object: ObjectId, player: Player): void {
@@ -61,7 +65,7 @@ export class LogGarbage {
 
   /** Compares the number of elements in each view with that at the last checkpoint. Takes O(objects). */
   checkForRemovals(): void {
-    const { directory, playback } = this.#world;
+    const { directory, playback } = this.#context;
     let [before, now] = [0, 0];
     for (const [object, bytes] of this.#sizes) {
       const [player, count] = [playback.players.get(object), this.#counts.get(object)];
@@ -75,7 +79,7 @@ export class LogGarbage {
 
   /** The lowest position that the current state depends on. */
   get start(): Position {
-    return Math.max(this.#last.start, this.#world.client.memory.sequencer.trimMark());
+    return Math.max(this.#last.start, this.#context.client.memory.sequencer.trimMark());
   }
 
   /** What the last checkpoint took, less what has been deleted since. */
@@ -85,16 +89,21 @@ export class LogGarbage {
 
   /** The most that the next checkpoint is likely to take: everything since the last one may be new data. */
   costMax(): number {
-    const { memory, space } = this.#world.client;
+    const { memory, space } = this.#context.client;
     const { cost, dataBytes } = this.#last;
     const { bytes, untrackedBytes } = memory.usage.data();
     const estimate = (bytes + untrackedBytes) * (dataBytes > 0 ? Math.max(1, cost / dataBytes) : 1);
     return Math.min(estimate, Math.max(cost, space.used(this.start)));
   }
 
+  /** The least garbage. */
+  bytesMin(): number {
+    return Math.min(GARBAGE_BYTES_MIN, GARBAGE_SHARE_MIN * this.#context.client.space.capacity());
+  }
+
   /** The bytes below `end` that a checkpoint would replace, beyond its own cost. */
   bytes(end: Position = Number.POSITIVE_INFINITY): number {
-    const { memory, space } = this.#world.client;
+    const { memory, space } = this.#context.client;
     const from = Math.max(this.#last.limit, memory.sequencer.trimMark());
     if (end <= from) return 0;
     const above = Number.isFinite(end) ? space.used(end) : 0;

@@ -41,11 +41,13 @@ export class Relocation {
   readonly #client: LogClient;
   readonly #reader: ReferenceReader;
   readonly #appender: RecordAppender;
-  /** The space that the states will take, and the bytes that this run has appended. */
-  #stateBytes = 0;
+  /** The space to leave free. */
+  readonly #stateBytes: number;
+  /** The bytes that run() has appended. */
   #relocated = 0;
 
-  constructor(client: LogClient, loader: EntryLoader, appender: RecordAppender) {
+  constructor(client: LogClient, loader: EntryLoader, appender: RecordAppender, stateBytes = 0) {
+    this.#stateBytes = stateBytes;
     this.#client = client;
     this.#reader = new ReferenceReader(loader);
     this.#appender = appender;
@@ -55,14 +57,7 @@ export class Relocation {
    * Relocates what is below `limit`, and returns the bytes that it has appended. Stops early if the memory or
    * the disk would have no space left for `stateBytes`. `play` brings the views of `players` to the tail.
    */
-  *run(
-    players: Players,
-    limit: Position,
-    stateBytes: number,
-    play: () => Procedure<void>,
-  ): Procedure<number> {
-    this.#stateBytes = stateBytes;
-    this.#relocated = 0;
+  *run(players: Players, limit: Position, play: () => Procedure<void>): Procedure<number> {
     for (const step of yield* this.#stepsBelow(limit, players)) {
       let hasSpace = true;
       for (const [object, { player, references }] of step) {

@@ -7,7 +7,7 @@ import type { ThreadContext } from '../playback/thread-context.ts';
 import { type Procedure, Turns } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 
-export interface CheckpointWorld extends ThreadContext {
+export interface CheckpointContext extends ThreadContext {
   /** See HostedObjects. */
   readonly hosted: {
     all(): ObjectId[];
@@ -21,7 +21,7 @@ export interface CheckpointWorld extends ThreadContext {
 }
 
 export class StateEncoder {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   readonly #standing: StandingViews;
   readonly #frozen = new Map<ObjectId, FrozenBytes>();
   /** Of what was taken, once encode() has ended. */
@@ -29,9 +29,9 @@ export class StateEncoder {
   /** Objects that have failed to give their state here: they would fail again. */
   readonly mute = new Set<ObjectId>();
 
-  constructor(world: CheckpointWorld) {
-    this.#world = world;
-    this.#standing = world.playback.standing((object, player) => this.#freeze(object, player));
+  constructor(context: CheckpointContext) {
+    this.#context = context;
+    this.#standing = context.playback.standing((object, player) => this.#freeze(object, player));
   }
 
   /** How many bytes each of the states has. */
@@ -41,7 +41,7 @@ export class StateEncoder {
 
   /** The view that this thread hosts, unless it has failed, or failed to give its state. */
   hosted(object: ObjectId): Player | undefined {
-    return this.mute.has(object) ? undefined : this.#world.hosted.healthy(object);
+    return this.mute.has(object) ? undefined : this.#context.hosted.healthy(object);
   }
 
   /** BEFORE the first object, and once the states are no longer needed. Thaws what is still frozen. */
@@ -54,7 +54,7 @@ export class StateEncoder {
 
   /** Takes every view that hosted() returns, as it is now: later changes are not part of its state. */
   takeHosted(): void {
-    this.#standing.begin(this.#world.playback.players);
+    this.#standing.begin(this.#context.playback.players);
   }
 
   /** AFTER takeHosted(): views of other objects. */
@@ -66,7 +66,7 @@ export class StateEncoder {
   }
 
   *encode(): Procedure<void> {
-    const turns = new Turns(this.#world.client.context);
+    const turns = new Turns(this.#context.client.context);
     do {
       // The one that was looked at, and those that have changed since.
       for (const [object, frozen] of this.#frozen) {
@@ -76,7 +76,7 @@ export class StateEncoder {
   }
 
   #freeze(object: ObjectId, player: Player): void {
-    const isOwn = this.#world.playback.players.get(object) === player;
+    const isOwn = this.#context.playback.players.get(object) === player;
     if (isOwn && this.hosted(object) === undefined) return;
     try {
       this.#frozen.set(object, player.freeze?.() ?? { pieces: [player.state()] });

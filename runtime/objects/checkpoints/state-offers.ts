@@ -16,7 +16,7 @@ import { type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
-import { type CheckpointWorld, StateEncoder } from './state-encoder.ts';
+import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
 /** States of more objects are not asked for: a list of them has to fit in an entry. */
 const WANTED_MAX = 1000;
@@ -27,23 +27,23 @@ const WAIT_PAUSE_MS = 0.5;
 const WHAT = 'a list for a checkpoint';
 
 export class StateOffers {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   readonly #appender: RecordAppender;
   readonly #encoder: StateEncoder;
   /** Whether this thread is encoding states for another one. Set here only. */
   isOffering = false;
   #asked = 0;
 
-  constructor(world: CheckpointWorld, appender: RecordAppender) {
-    this.#world = world;
+  constructor(context: CheckpointContext, appender: RecordAppender) {
+    this.#context = context;
     this.#appender = appender;
-    this.#encoder = new StateEncoder(world);
+    this.#encoder = new StateEncoder(context);
   }
 
   /** BEFORE the mark. Asks for nothing if there are too many objects, or the memory or disk is half full. */
   *ask(objects: readonly ObjectId[]): Procedure<void> {
-    const { views } = this.#world.client.memory;
-    const { space } = this.#world.client;
+    const { views } = this.#context.client.memory;
+    const { space } = this.#context.client;
     const isSpacious = space.free() >= space.used();
     const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
     const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
@@ -54,12 +54,12 @@ export class StateOffers {
 
   /** AFTER the mark: what other threads offer of it. */
   *collect(mark: Position): Procedure<Map<ObjectId, Section>> {
-    const { memory, context } = this.#world.client;
+    const { memory, context } = this.#context.client;
     const begin = context.now();
     const found = new Map<ObjectId, Section>();
     const left = new Set<number>();
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
-      if (thread !== this.#world.link.thread) left.add(thread);
+      if (thread !== this.#context.link.thread) left.add(thread);
     }
     for (;;) {
       let isComing = false;
@@ -79,15 +79,15 @@ export class StateOffers {
 
   /** This thread's playback is at the mark of another one: it freezes what that one asks for. */
   marked(mark: Position, writer: number): void {
-    const { views } = this.#world.client.memory;
+    const { views } = this.#context.client.memory;
     // A checkpoint that has ended needs no states any more.
     const isWanted = views.owner(Right.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
     for (const object of this.#listAt<ObjectId>(isWanted ? views.wanted() : -1)) {
       const player = this.#encoder.hosted(object);
-      if (player?.writer === this.#world.client.incarnation) players.set(object, player);
+      if (player?.writer === this.#context.client.incarnation) players.set(object, player);
     }
-    views.offer(this.#world.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
+    views.offer(this.#context.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
@@ -96,11 +96,11 @@ export class StateOffers {
       this.#encoder.clear();
       this.isOffering = false;
       // If it has failed, the other thread need not wait.
-      if (views.offerOf(this.#world.link.thread, mark) === STATES_COMING) {
-        views.offer(this.#world.link.thread, mark, NO_STATES);
+      if (views.offerOf(this.#context.link.thread, mark) === STATES_COMING) {
+        views.offer(this.#context.link.thread, mark, NO_STATES);
       }
     };
-    this.#world.client.run(this.#offer(mark), { done: ended, failed: ended });
+    this.#context.client.run(this.#offer(mark), { done: ended, failed: ended });
   }
 
   *#offer(mark: Position): Procedure<void> {
@@ -110,14 +110,14 @@ export class StateOffers {
     const sections = yield* this.#appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
     if (list.length === 1)
-      this.#world.client.memory.views.offer(this.#world.link.thread, mark, list[0]);
+      this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);
   }
 
   /** Empty if `position` is below 0, or the list is trimmed or was never there. */
   #listAt<T>(position: Position): readonly T[] {
     if (position < 0) return [];
     try {
-      const batch = this.#world.playback.loader.tryLoad(position);
+      const batch = this.#context.playback.loader.tryLoad(position);
       const record = typeof batch === 'object' ? batch.records[0] : undefined;
       return record?.kind === RecordKind.PART ? (decodeValue(record.bytes) as T[]) : [];
     } catch {

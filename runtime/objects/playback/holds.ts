@@ -53,6 +53,8 @@ export class Holds {
       this.#lowest = undefined;
       return this.#table.release(this.#thread);
     }
+    // Holds are usually released in reverse order, which leaves the lowest hold unchanged.
+    if (others[others.length - 1] === position) return void others.pop();
     const isLowest = position === this.#lowest;
     const leaving = isLowest ? Math.min(...others) : position;
     others.splice(others.indexOf(leaving), 1);

@@ -77,6 +77,11 @@ export class Playback {
     this.judge = new Judge(client, this.loader);
   }
 
+  /** Whether something is using the views: a pass, a transaction function, or an object's own code. */
+  get isBusy(): boolean {
+    return this.isOccupied || this.isFrozen || this.isApplying;
+  }
+
   /** Runs `body`, which changes views on trial and takes that back. */
   onTrial<T>(body: () => T): T {
     const wasFrozen = this.isFrozen;
@@ -205,7 +210,7 @@ export class Playback {
 
   /** Whether it would take long to play everything below `limit`. */
   isFarFrom(limit: Position): boolean {
-    return isLong(this.#client, this.#streams, this.position, limit);
+    return isLong(this.#client, this.#streams, { from: this.position, limit });
   }
 
   /** Skips entries that concern no hosted view, as far as that is known without a look at the log. */
@@ -230,7 +235,10 @@ export class Playback {
     if (mayJump && (yield* this.#jump(Math.min(limit, this.#most)))) return;
     // What #pass() can skip needs no backpointers.
     if (memory.sequencer.knowsGrants(this.position)) return yield* this.#scan(limit);
-    const positions = yield* positionsOf(this.#client, this.#streams, this.position, limit);
+    const positions = yield* positionsOf(this.#client, this.#streams, {
+      from: this.position,
+      limit,
+    });
     if (positions === undefined) return yield* this.#scan(limit);
     const turns = new Turns(this.#client.context, PLAYED_AT_ONCE);
     for (const position of positions) {

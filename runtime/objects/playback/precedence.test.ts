@@ -66,17 +66,17 @@ precedence(
   () => {
     const { loser, other, looks, append } = two();
     loser.hasLost(1, 7);
-    assert.not(other.isOthers, 'most succeed the second time');
+    assert.not(other.mustYield, 'most succeed the second time');
     loser.hasLost(2, 7);
-    assert.ok(other.isOthers);
-    assert.not(loser.isOthers);
+    assert.ok(other.mustYield);
+    assert.not(loser.mustYield);
     let waited = 0;
     const all = looks(() => {
       append();
       if (++waited === 30) loser.hasWon();
     });
     assert.ok(all > 30 && all < 60, `looks: ${all}`);
-    assert.not(other.isOthers, 'the thread that has waited ends the turn');
+    assert.not(other.mustYield, 'the thread that has waited ends the turn');
   },
 );
 
@@ -102,15 +102,15 @@ precedence('a thread that is far behind goes first after one loss, or if others 
   const { loser, other, append } = two();
   append(1000);
   loser.hasPlayed(1001);
-  assert.not(other.isOthers, 'it catches up');
+  assert.not(other.mustYield, 'it catches up');
   loser.hasPlayed(1000);
-  assert.ok(other.isOthers);
+  assert.ok(other.mustYield);
   loser.end();
   loser.hasLost(1, 7);
-  assert.ok(other.isOthers);
+  assert.ok(other.mustYield);
   loser.end();
   loser.hasPlayed(1001);
-  assert.ok(other.isOthers, 'it has just had a conflict');
+  assert.ok(other.mustYield, 'it has just had a conflict');
 });
 
 precedence(
@@ -118,12 +118,12 @@ precedence(
   () => {
     const { loser, other } = two();
     loser.hasLost(2, 8);
-    assert.not(other.isOthers);
+    assert.not(other.mustYield);
     loser.hasLost(4, 8);
-    assert.ok(other.isOthers);
+    assert.ok(other.mustYield);
     loser.end();
     loser.hasLost(2, ANY_STREAM);
-    assert.ok(other.isOthers);
+    assert.ok(other.mustYield);
   },
 );
 
@@ -136,10 +136,10 @@ precedence('no thread waits for a dead one, or for ever', () => {
     loser.hasLost(conflicts, 7);
     const all = looks();
     assert.ok(all > most / 10 && all < most, `looks: ${all}`);
-    assert.not(other.isOthers, 'the next change does not wait again');
+    assert.not(other.mustYield, 'the next change does not wait again');
   }
   views.goFirst(9, ANY_STREAM, () => true);
-  assert.ok(other.isOthers);
+  assert.ok(other.mustYield);
   assert.is(looks(), 0);
   other.hasLost(2, 7);
   assert.is(views.owner(Right.PRECEDENCE), 2, 'another thread takes its place');

@@ -104,7 +104,7 @@ export class Precedence {
   }
 
   /** Whether another thread goes first with what this one does. Usually costs one load. */
-  get isOthers(): boolean {
+  get mustYield(): boolean {
     const { incarnation, memory } = this.#client;
     const owner = memory.views.owner(Right.PRECEDENCE);
     if (owner === 0 || Math.abs(owner) === incarnation) return false;
@@ -120,7 +120,7 @@ export class Precedence {
     const { views } = memory;
     let since = context.now();
     let tail = this.#playback.position;
-    for (let hasSucceeded = false; this.isOthers; yield* pause(LOOK_MS)) {
+    for (let hasSucceeded = false; this.mustYield; yield* pause(LOOK_MS)) {
       const owner = views.owner(Right.PRECEDENCE);
       const now = context.now();
       if (owner < 0 && !hasSucceeded) {

@@ -18,6 +18,12 @@ const LONG = 256;
 /** Writing and reading this much of a checkpoint takes as long as playing an entry. */
 const BYTES_PER_ENTRY = 64;
 
+/** The positions from `from` up to, but not including, `limit`. */
+interface PositionRange {
+  readonly from: Position;
+  readonly limit: Position;
+}
+
 /** The streams of some objects, and how many have each: one object may follow another in its stream. */
 export class ObjectStreams extends Map<StreamId, number> {
   add(stream: StreamId): void {
@@ -35,8 +41,7 @@ export class ObjectStreams extends Map<StreamId, number> {
 export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
-  from: Position,
-  limit: Position,
+  { from, limit }: PositionRange,
   most = DENSE * (limit - from),
 ): Procedure<Position[] | undefined> {
   const positions = new Set<Position>();
@@ -60,9 +65,11 @@ export function* hasMany(
   if (from < usage.stateStart() && client.isEvicted(from)) return true;
   if (tail - from < MANY) return false;
   if (sequencer.knowsGrants(from) && from >= sequencer.trimMark()) {
-    return isLong(client, streams, from, tail, MANY);
+    return isLong(client, streams, { from, limit: tail }, MANY);
   }
-  return (yield* unlessTrimmed(positionsOf(client, streams, from, tail, MANY))) === undefined;
+  return (
+    (yield* unlessTrimmed(positionsOf(client, streams, { from, limit: tail }, MANY))) === undefined
+  );
 }
 
 /** Whether to read `bytes` of states takes no longer than to play `entries`. */
@@ -74,14 +81,13 @@ export function isWorthStates(bytes: number, entries: number): boolean {
 export function isLong(
   { memory }: LogClient,
   streams: ObjectStreams,
-  from: Position,
-  to: Position,
+  { from, limit }: PositionRange,
   many = LONG,
 ): boolean {
   let at = from;
   for (let left = many; left > 0; left--) {
-    at = memory.sequencer.nextOf(streams, at, to) + 1;
-    if (at > to) return false;
+    at = memory.sequencer.nextOf(streams, at, limit) + 1;
+    if (at > limit) return false;
   }
   return true;
 }

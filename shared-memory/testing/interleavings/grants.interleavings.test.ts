@@ -33,7 +33,7 @@ const believing: Pass = (memory, from, to) => {
 
 function grant(memory: SequencerMemory, owner: number, stream: number): number {
   if (!memory.tryLock(owner)) return -1;
-  const position = memory.grantNext([stream], 1, new Int32Array(memory.headerWords), 0);
+  const position = memory.grantNext([stream], 1, new Int32Array(memory.headerWords));
   memory.unlock();
   return position;
 }

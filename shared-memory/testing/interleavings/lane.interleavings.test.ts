@@ -26,6 +26,7 @@ const LIMIT = 2;
 const WRITERS = [11, 12];
 const LOOKS = 2;
 const PAYLOAD = new Uint8Array(new Int32Array(payloadOf(7)).buffer);
+const ENTRY = { payload: PAYLOAD, streams: [], kind: EntryKind.APPLICATION, sequence: 0 };
 
 const lanes = suite('lane interleavings');
 
@@ -68,7 +69,7 @@ const inFlight: Append = (memory, thread) => {
   const threads = tableOn(memory);
   const lane = laneOn(memory, thread, threads);
   announce(threads, thread);
-  const position = lane.append(PAYLOAD, [], EntryKind.APPLICATION, 0);
+  const position = lane.append(ENTRY);
   leave(threads, thread);
   return position;
 };
@@ -79,7 +80,7 @@ const looksEarly: Append = (memory, thread) => {
   const early = threads.notices();
   const lane = laneOn(memory, thread, { notices: () => early } as ThreadTable);
   announce(threads, thread);
-  const position = lane.append(PAYLOAD, [], EntryKind.APPLICATION, 0);
+  const position = lane.append(ENTRY);
   leave(threads, thread);
   return position;
 };

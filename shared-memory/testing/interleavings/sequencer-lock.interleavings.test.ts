@@ -44,7 +44,7 @@ function allocate(): SharedArrayBuffer {
 
 /** One position, linked into the stream as well. */
 function step(memory: SequencerMemory): number {
-  return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords), 0);
+  return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords));
 }
 
 /** A step for a thread that has entered by `enter`; -1: another one is inside. */

@@ -20,10 +20,13 @@ fastPath.after.each(() => logs.close());
 
 /** Makes changes until one finds the fast path open, and the lane takes it. */
 async function untilFast(tango: Tango): Promise<void> {
-  const { outbox, client } = viewsOf(tango);
+  const { fastPath: path, line, client } = viewsOf(tango);
   const counter = await tango.counter('probe');
   await until('a change takes the fast path', () => {
-    const [wasOpen, disturbed] = [outbox.isOpen, client.counters.disturbedAppends];
+    const [wasOpen, disturbed] = [
+      !line.isPending && path.tryOpen(),
+      client.counters.disturbedAppends,
+    ];
     counter.increaseSync(1);
     return wasOpen && client.counters.disturbedAppends === disturbed;
   });

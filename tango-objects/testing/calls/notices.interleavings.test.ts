@@ -10,7 +10,7 @@ import { DISK_FULL } from '../../../actors/sequencer.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { OpenGate } from '../../../runtime/log/open-gate.ts';
 import { clientOn } from '../../../runtime/log/thread-client.ts';
-import { Straight, type StraightWorld } from '../../../runtime/objects/changes/fast-path.ts';
+import { FastPath, type FastPathContext } from '../../../runtime/objects/changes/fast-path.ts';
 import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpoint-requests.ts';
 import { ANY_STREAM, Precedence } from '../../../runtime/objects/playback/precedence.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
@@ -40,6 +40,15 @@ const WRITER = 1;
 const OTHER = 9;
 const MOVED = -1;
 const EPOCH = 1;
+const EMPTY = {
+  changes: [],
+  records: [],
+  streams: [],
+  asksOutcome: false,
+  bytes: 0,
+  isLarge: false,
+  term: 0,
+};
 
 /** False: it could not be raised at that moment. */
 type Raise = (memory: LogMemory) => unknown;
@@ -72,7 +81,7 @@ function unwatched<T>(body: () => T): T {
 }
 
 /** Of a thread that holds something under its session. It has no views, and all the room it needs. */
-function straightOn(buffers: LogBuffers): Straight {
+function fastPathOn(buffers: LogBuffers): FastPath {
   const memory = unwatched(() => new LogMemory(buffers));
   const flight = new Flight(memory.threads, WRITER);
   const client = unwatched(() =>
@@ -81,10 +90,10 @@ function straightOn(buffers: LogBuffers): Straight {
   unwatched(() => client.stagingOf(0));
   const session = new OwnSession(memory.views, WRITER, client.incarnation);
   session.hold(session.take());
-  const playback = { position: 0, tryPlayTo: () => true, tryPlayOwn: () => [] };
+  const playback = { position: 0, tryPlayTo: () => true };
   const requests = new CheckpointRequests(client, new EntryLoader(client), true);
   const compaction = { isBusy: false, checksAgainAt: { bytes: Infinity, appends: Infinity } };
-  return new Straight({
+  return new FastPath({
     client,
     session,
     playback,
@@ -95,7 +104,7 @@ function straightOn(buffers: LogBuffers): Straight {
     directory: { drops: 0 },
     precedence: new Precedence(client, playback),
     compactSoon: () => (compaction.isBusy ||= requests.isDue),
-  } as unknown as StraightWorld);
+  } as unknown as FastPathContext);
 }
 
 /** Adds to `tails` those at which the writer was stopped. */
@@ -105,10 +114,9 @@ function against(raise: Raise, tails: Set<number>): Program {
   return {
     threads: {
       writer: () => {
-        const straight = straightOn(buffers);
+        const fastPath = fastPathOn(buffers);
         // The first change looks at everything, the second at the notices alone.
-        for (const number of [1, 2])
-          if (straight.isFree()) straight.append(number, [], [], 0, false);
+        for (const number of [1, 2]) if (fastPath.tryOpen()) fastPath.append(EMPTY, number);
       },
       other: () => {
         const memory = unwatched(() => new LogMemory(buffers));

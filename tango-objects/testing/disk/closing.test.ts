@@ -106,7 +106,7 @@ closing('decides an unfinished append, so that its writer cannot succeed afterwa
   const { sequencer } = memory;
   const { incarnation, map } = viewsOf(tango).client;
   await until('the sequencer is free', () => sequencer.tryLock(incarnation));
-  const hole = sequencer.grantNext([], 0, new Int32Array(0), 0);
+  const hole = sequencer.grantNext([], 0, new Int32Array(0));
   sequencer.unlock();
   tango.log.appendSync(new Uint8Array(1));
   await tango.close();

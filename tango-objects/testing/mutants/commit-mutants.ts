@@ -17,6 +17,7 @@ const RECORDS = 'runtime/objects/records/records';
 const JUDGE = 'runtime/objects/playback/judge';
 const READ_SET = 'runtime/objects/records/read-set';
 const CHECKPOINTER = 'runtime/objects/checkpoints/checkpointer';
+const RUN = 'runtime/objects/checkpoints/checkpoint-run';
 const DATA_LIMIT = 'runtime/objects/checkpoints/data-limit';
 const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
 const PLAYBACK = 'runtime/objects/playback/playback';
@@ -235,28 +236,28 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'states of views that are not hosted go beyond the mark',
-    file: CHECKPOINTER,
-    edits: [
-      ['(this.#missing(early.players), mark + 1)', '(this.#missing(early.players), client.tail())'],
-    ],
+    file: RUN,
+    edits: [['(early.players, offered), covered)', '(early.players, offered), client.tail())']],
     seenBy: [CHECKPOINTS, 'are of its mark'],
   },
   {
     what: 'the checkpoint covers its mark and one entry more',
-    file: CHECKPOINTER,
-    edits: [['return mark + 1;', 'return mark + 2;']],
+    file: RUN,
+    edits: [
+      ['return { mark, covered, offered };', 'return { mark, covered: covered + 1, offered };'],
+    ],
     seenBy: [CHECKPOINTS, 'are of its mark'],
   },
   {
     what: 'a checkpoint is written without the objects that no thread has given',
-    file: CHECKPOINTER,
-    edits: [['if (this.#isWhole())', 'if (true)']],
+    file: RUN,
+    edits: [['if (this.#isComplete(collected))', 'if (true)']],
     seenBy: [CHECKPOINTS, 'before its mark is played'],
   },
   {
     what: 'a checkpoint takes no notice of what is held',
-    file: CHECKPOINTER,
-    edits: [['Math.min(this.#heldAtMark, covered, lowestHold())', 'covered']],
+    file: RUN,
+    edits: [['Math.min(mark.held, covered, lowestHold())', 'covered']],
     seenBy: [CHECKPOINTS, 'a snapshot that is held is kept'],
   },
   {

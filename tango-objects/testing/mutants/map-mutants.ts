@@ -70,7 +70,7 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'an expiry uses up the news of a lost session',
     file: 'runtime/objects/changes/transactions',
-    edits: [['NOT_BEGUN, ANY_TERM', 'NOT_BEGUN']],
+    edits: [['undefined, ANY_TERM', 'undefined']],
     seenBy: [TEST, 'lost session'],
   },
   {

@@ -2,7 +2,7 @@
 import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TEST = 'tango-objects/testing/calls/notices.interleavings';
-const STRAIGHT = 'runtime/objects/changes/fast-path';
+const FAST_PATH = 'runtime/objects/changes/fast-path';
 const KEEPER = 'runtime/log/lane-keeper';
 const VIEWS = 'shared-memory/view-table';
 
@@ -13,7 +13,7 @@ function looksEarly(condition: string, file: string, look: string, early = look)
     file,
     edits: [
       [look, 'early'],
-      ['const seen = ', `const early = ${early}, seen = `],
+      ['const notices = ', `const early = ${early}, notices = `],
     ],
     seenBy: [TEST, /a change has slipped past/, { CASE: condition }],
   };
@@ -50,11 +50,11 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
     'sequencer.serves(1)',
   ),
   looksEarly('the disk refuses', KEEPER, 'sequencer.refused()'),
-  looksEarly('the log is closed', STRAIGHT, 'gate.isOpen'),
-  looksEarly('an object is dropped', STRAIGHT, 'client.memory.views.drops()'),
-  looksEarly('the session has ended', STRAIGHT, 'session.isOver(session.term)'),
-  looksEarly('another thread goes first', STRAIGHT, 'precedence.isOthers'),
-  looksEarly('a checkpoint is asked for', STRAIGHT, 'this.#world.compactSoon()'),
+  looksEarly('the log is closed', FAST_PATH, 'gate.isOpen'),
+  looksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
+  looksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
+  looksEarly('another thread goes first', FAST_PATH, 'precedence.mustYield'),
+  looksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
   tellsEarly(
     'the disk refuses',
     'shared-memory/sequencer-memory',
@@ -73,14 +73,18 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
   {
     what: "a lane compares the notices only before it has the sequencer's lock",
     file: 'shared-memory/lane',
-    edits: [['threads.notices() === seen', 'true']],
+    edits: [['threads.notices() === notices', 'true']],
     seenBy: [TEST, 'the session has ended'],
   },
   {
     what: 'a lane that has looked again takes a change whose thread has not',
     file: 'shared-memory/lane',
     edits: [
-      ['if (threads.notices() !== seen ||', 'if (threads.notices() !== (seen = this.#seen) ||'],
+      [
+        'if (threads.notices() !== notices ||',
+        'if (threads.notices() !== (notices = this.#notices) ||',
+      ],
+      ['const notices = guard', 'let notices = guard'],
     ],
     seenBy: [TEST, 'the session has ended'],
   },

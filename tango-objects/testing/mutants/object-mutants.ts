@@ -13,7 +13,7 @@ const REFERENCES = 'tango-objects/testing/checkpoints/reference-rules';
 const DROP = 'tango-objects/testing/objects/drop';
 const EXPIRED = 'tango-objects/testing/sessions/expired-sessions';
 const READ_SET = 'runtime/objects/records/read-set';
-const CHECKPOINTER = 'runtime/objects/checkpoints/checkpointer';
+const RUN = 'runtime/objects/checkpoints/checkpoint-run';
 const PLAYBACK = 'runtime/objects/playback/playback';
 const OUTBOX = 'runtime/objects/changes/outbox';
 const LARGE = 'runtime/objects/records/large-record';
@@ -21,6 +21,7 @@ const STATE = 'runtime/objects/base/object-state';
 const VIEWS = 'runtime/objects/views';
 const TRANSACTION = 'runtime/objects/changes/transaction';
 const TRANSACTIONS = 'runtime/objects/changes/transactions';
+const ATTEMPT = 'runtime/objects/changes/attempt';
 const FEED = 'runtime/objects/history/change-feed';
 const PAST = 'runtime/objects/history/history';
 const MAP = 'tango-objects/map/map-view';
@@ -37,10 +38,8 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a transaction that was under way at the mark keeps the log from being trimmed',
-    file: 'runtime/objects/checkpoints/checkpointer',
-    edits: [
-      ['Math.min(this.#heldAtMark, covered, lowestHold())', 'Math.min(covered, lowestHold())'],
-    ],
+    file: RUN,
+    edits: [['Math.min(mark.held, covered, lowestHold())', 'Math.min(covered, lowestHold())']],
     seenBy: [CHECKPOINTS, 'commits right after the mark'],
   },
   {
@@ -67,7 +66,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'what a read has told of an entry of its own is forgotten',
     file: OUTBOX,
-    edits: [['this.#outcomes.get(number) ?? played', 'played']],
+    edits: [['entry.outcomes ?? played', 'played']],
     seenBy: [COMMITS, 'is not played again'],
   },
   {
@@ -105,7 +104,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'an outbox has two entries under way',
     file: OUTBOX,
-    edits: [['while (!this.#isSending && this.#waiting', 'while (this.#waiting']],
+    edits: [['while (!this.#isSending && this.#queue', 'while (this.#queue']],
     seenBy: [COMMITS, 'waits for the large one'],
   },
   {
@@ -164,29 +163,37 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'a snapshot is held once the body has run',
-    file: TRANSACTIONS,
+    file: ATTEMPT,
     edits: [
       ['holds.hold(snapshot);', ''],
-      [
-        'const result = checkResult(body());',
-        'const result = checkResult(body()); holds.hold(snapshot);',
-      ],
+      ['this.result = result;', 'this.result = result; this.#holds.hold(this.#snapshot);'],
     ],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
     what: 'a snapshot is held until the commit is sent',
-    file: TRANSACTIONS,
+    file: ATTEMPT,
     edits: [
-      ['if (record === undefined)\n                holds', 'holds'],
-      ['{\n                    holds.release(snapshot);', '{'],
+      [
+        'this.#holds.release(this.#snapshot);',
+        'if (!this.record) this.#holds.release(this.#snapshot);',
+      ],
+      [
+        'this.record = record;',
+        'this.record = record; if (record) this.#holds.release(this.#snapshot);',
+      ],
     ],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
     what: 'a snapshot is held for ever',
-    file: TRANSACTIONS,
-    edits: [['{\n                    holds.release(snapshot);', '{']],
+    file: ATTEMPT,
+    edits: [
+      [
+        'this.#holds.release(this.#snapshot);',
+        'if (!this.record) this.#holds.release(this.#snapshot);',
+      ],
+    ],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
@@ -214,27 +221,21 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {
-    what: 'a blocking change that is sent at once does not mind the loss of a session',
-    file: OUTBOX,
-    edits: [['if (term < this.session.losses)', 'if (false)']],
-    seenBy: [EXPIRED, 'finds out after a death'],
-  },
-  {
     what: 'a change that asks for its result holds nothing below its entry',
     file: OUTBOX,
-    edits: [['asksOutcome ? playback.position : client.tail()', 'client.tail()']],
+    edits: [['batch.asksOutcome ? playback.position : client.tail()', 'client.tail()']],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
     what: 'a change that asks for its result holds nothing while it is sent at once',
-    file: 'runtime/objects/changes/fast-path',
-    edits: [['const { position: from } = playback;', 'const from = client.tail();']],
+    file: OUTBOX,
+    edits: [['? playback.position : undefined', '? this.#context.client.tail() : undefined']],
     seenBy: [COMMITS, 'is held, from before'],
   },
   {
     what: 'a commit without its reads takes a position above its snapshot',
     file: 'shared-memory/lane',
-    edits: [['? only + 1', '? only + 2']],
+    edits: [['? onlyAt + 1', '? onlyAt + 2']],
     seenBy: [COMMITS, 'leaves its reads out'],
   },
   {
@@ -317,7 +318,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   },
   {
     what: 'no value is moved',
-    file: CHECKPOINTER,
+    file: RUN,
     edits: [['attempt === 0 && mayRelocate', 'false']],
     seenBy: [REFERENCES, 'one turn and one transaction'],
   },
@@ -348,7 +349,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a body that has lost a value begins again where it was',
     file: TRANSACTIONS,
-    edits: [['(!checked.stale || isLost)', '!checked.stale', 'everywhere']],
+    edits: [['(!checked.stale || wasLost)', '!checked.stale', 'everywhere']],
     seenBy: [REFERENCES, 'begins again, transact'],
   },
   {
@@ -378,7 +379,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a change overtakes a transaction that was called before',
     file: 'runtime/objects/changes/plain-changes',
-    edits: [['line.addChange(queued);', 'outbox.take(queued);']],
+    edits: [['line.addChange(queued);', 'outbox.enqueue(queued);']],
     seenBy: [CALLS, 'in which they were made: mailbox'],
   },
   {

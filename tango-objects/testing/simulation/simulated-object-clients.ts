@@ -270,7 +270,7 @@ export class SimulatedObjectClients {
     const random = this.#random;
     const { client, playback, precedence, holds } = host.parts;
     if (conflicts > 0) precedence.hasLost(conflicts, random.pick(OBJECTS));
-    if (precedence.isOthers) yield* precedence.makeWay();
+    if (precedence.mustYield) yield* precedence.makeWay();
     const isStale = random.chance(0.3);
     if (!isStale) yield* host.catchUp();
     while (playback.position < client.memory.sequencer.trimMark()) yield* host.catchUp();

@@ -1,0 +1,215 @@
+/**
+ * Writes one checkpoint of all objects (protocol.md#checkpoint).
+ *
+ *   append a mark ──▶ freeze every view at the mark ──▶ encode ──▶ append the parts ──▶ append the record
+ *
+ * All states are taken at one position, so views that start from them are consistent with each other. A state
+ * comes from a view of this thread, from another thread (state-offers.ts), or from a companion playback
+ * (companions.ts). If this thread dies, it leaves only parts that no record refers to, which have no effect.
+ */
+import { TangoError } from '../../../common/tango-error.ts';
+import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
+import { Right } from '../../../shared-memory/view-table.ts';
+import {
+  CHECKPOINTS_ID,
+  type CheckpointIndex,
+  encodingIndex,
+  type Section,
+} from '../base/checkpoint-index.ts';
+import { joinedPieces } from '../base/object-state.ts';
+import { dataBytesOf } from '../base/state-growth.ts';
+import { lowestIn } from '../playback/checkpoints-in-log.ts';
+import type { Playback } from '../playback/playback.ts';
+import { type Position, type Procedure, Turns } from '../records/log.ts';
+import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
+import { abortedFrom } from './aborted-range.ts';
+import { type CheckpointTurns, overtakenError } from './checkpoint-turns.ts';
+import type { Companions } from './companions.ts';
+import type { RecordAppender } from './record-appender.ts';
+import { Relocation } from './relocation.ts';
+import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
+import type { StateOffers } from './state-offers.ts';
+
+/** An object that is created just before the mark has no state yet, and makes another attempt necessary. */
+const ATTEMPTS_MAX = 10;
+
+/** The parts of the Checkpointer that outlive a run. */
+export interface CheckpointTools {
+  readonly encoder: StateEncoder;
+  readonly appender: RecordAppender;
+  readonly companions: Companions;
+  readonly offers: StateOffers;
+  readonly turns: CheckpointTurns;
+  /** Returns a mark number that this thread has not used before. */
+  nextMarkNumber(): number;
+  /** Returns the size of the states in the last checkpoint. */
+  lastStateBytes(): number;
+}
+
+/** The mark of one attempt to collect the states. */
+interface OwnMark {
+  readonly number: number;
+  /** The lowest hold of any thread, and the log's usage, just before the mark was appended. */
+  readonly held: Position;
+  readonly usage: UsageMoment;
+  /** All objects that exist at the mark. Undefined until the mark has been played. */
+  objects?: readonly ObjectId[];
+}
+
+/** The result of collecting the states. The states that this thread has encoded are in the encoder. */
+interface Collected {
+  readonly mark: OwnMark;
+  /** The position after the mark. The states include every entry below it. */
+  readonly covered: Position;
+  /** The states that other threads have appended. */
+  readonly offered: ReadonlyMap<ObjectId, Section>;
+}
+
+export class CheckpointRun {
+  readonly #context: CheckpointContext;
+  readonly #tools: CheckpointTools;
+  /** The mark of the current attempt. Earlier marks are ignored. */
+  #mark: OwnMark | undefined;
+  /** The bytes appended by relocation (relocation.ts). Undefined if this run does not relocate. */
+  #relocated: number | undefined;
+
+  constructor(context: CheckpointContext, tools: CheckpointTools) {
+    this.#context = context;
+    this.#tools = tools;
+  }
+
+  /** Writes the checkpoint, and returns the position that it covers (exclusive). Call it only once. */
+  *write(mayRelocate: boolean): Procedure<Position> {
+    const { client, playback, lowestHold } = this.#context;
+    const { encoder, appender } = this.#tools;
+    const { mark, covered, offered } = yield* this.#collect(mayRelocate);
+    const limitBefore = playback.judge.limitAt(covered);
+    // Read the holds again AFTER the mark. A transaction that starts later has its snapshot above the mark.
+    const held = Math.max(limitBefore, Math.min(mark.held, covered, lowestHold()));
+    const verdicts = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
+    const offeredSizes = Array.from(offered.values(), ({ bytes }) => bytes);
+    this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
+    this.#checkSpace(appender.footprintOf(encoder.sizes));
+    // Give up if another thread has taken over, since it writes the same states.
+    const writer = client.memory.views.owner(Right.CHECKPOINT);
+    if (writer !== client.incarnation) throw overtakenError(covered);
+    const sections = yield* appender.states(encoder.states);
+    for (const [object, section] of offered) {
+      if (!encoder.states.has(object)) sections.push(section);
+    }
+    encoder.clear();
+    const relocated = this.#relocated || lowestIn(sections) < covered ? this.#relocated : undefined;
+    const index = { ...verdicts, ...(relocated !== undefined && { relocated }), sections };
+    const position = yield* this.#appendRecord(index);
+    yield* playback.playTo(position + 1);
+    return covered;
+  }
+
+  /** Called when playback reaches a mark of this thread. Freezes the views if the mark is the current one. */
+  marked({ number }: Mark): void {
+    if (this.#mark?.number !== number) return;
+    this.#mark.objects = this.#context.hosted.all();
+    this.#tools.encoder.takeHosted();
+  }
+
+  /** Ends the run, whether or not it has succeeded. This stops its heartbeats to other processes. */
+  end(): void {
+    this.#mark = undefined;
+  }
+
+  /** Collects the states of all objects at one mark. */
+  *#collect(mayRelocate: boolean): Procedure<Collected> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const collected = yield* this.#tryCollect(attempt === 0 && mayRelocate);
+      if (this.#isComplete(collected)) return collected;
+    }
+    throw new TangoError('ERR_TIMEOUT', 'objects were created faster than a checkpoint is taken');
+  }
+
+  *#tryCollect(relocates: boolean): Procedure<Collected> {
+    const { client, playback, lowestHold, directory } = this.#context;
+    const { appender, companions, encoder, offers, turns, nextMarkNumber } = this.#tools;
+    yield* playback.playTo(client.tail());
+    this.#mark = undefined;
+    encoder.clear();
+    // Objects whose values are relocated need views BEFORE the mark. Other threads are asked for the rest.
+    const referring = relocates
+      ? companions.missing().filter((object) => directory.objectOf(object)?.refers)
+      : [];
+    const early = yield* companions.open(referring, playback.position);
+    if (relocates) yield* this.#relocate(early);
+    yield* offers.ask(companions.missing(early.players));
+    // Read the holds now: a transaction that commits right after the mark soon releases its hold.
+    const mark = {
+      number: nextMarkNumber(),
+      held: lowestHold(),
+      usage: client.memory.usage.moment(),
+    };
+    this.#mark = mark;
+    const record: Mark = { kind: RecordKind.MARK, number: mark.number };
+    const position = yield* appender.append([record], [CHECKPOINTS_ID]);
+    const heartbeats = turns.say(() => this.#mark !== mark);
+    client.run(heartbeats, { done: () => {}, failed: () => {} });
+    const covered = position + 1;
+    yield* playback.playTo(covered);
+    if (turns.isElsewhere) throw overtakenError(position);
+    const offered = yield* offers.collect(position);
+    const late = yield* companions.open(companions.missing(early.players, offered), covered);
+    if (early.players.size > 0) yield* early.playTo(covered);
+    for (const { players } of [early, late]) encoder.take(players);
+    yield* encoder.encode();
+    return { mark, covered, offered };
+  }
+
+  /** Whether there is a state for every object that exists at the mark. */
+  #isComplete({ mark, offered }: Collected): boolean {
+    const { states } = this.#tools.encoder;
+    return mark.objects?.every((object) => states.has(object) || offered.has(object)) ?? false;
+  }
+
+  /** Appends the values that views refer to again, so that the checkpoint replaces everything before them. */
+  *#relocate(companion: Playback): Procedure<void> {
+    const { client, playback } = this.#context;
+    const { appender, companions, lastStateBytes } = this.#tools;
+    const relocation = new Relocation(client, playback.loader, appender, lastStateBytes());
+    const catchUp = (): Procedure<void> => companions.catchUp(companion);
+    this.#relocated = yield* relocation.run(companions.views(companion), client.tail(), catchUp);
+  }
+
+  /** Encodes the index and appends the checkpoint record. Returns the position of the record. */
+  *#appendRecord(index: CheckpointIndex): Procedure<Position> {
+    const { client } = this.#context;
+    const pieces: Uint8Array[] = [];
+    const turns = new Turns(client.context);
+    for (const piece of encodingIndex(index)) {
+      pieces.push(piece);
+      if (turns.isOver()) yield* turns.next();
+    }
+    // A newer checkpoint has led to a trim, which may have removed the parts of this one.
+    if (client.memory.sequencer.trimMark() > index.covered) throw overtakenError(index.covered);
+    const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: joinedPieces(pieces) };
+    return yield* this.#tools.appender.record(record, [CHECKPOINTS_ID]);
+  }
+
+  /** Publishes the size of the data at the mark to all threads, for the size limit. */
+  #publishSize(stateSizes: readonly number[], moment: UsageMoment): void {
+    // Without relocation, the size of the values that stay in the log is unknown.
+    if (this.#relocated === undefined) return;
+    const dataBytes = dataBytesOf(stateSizes, this.#relocated);
+    this.#context.client.memory.usage.setMeasured(dataBytes, moment);
+  }
+
+  /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
+  #checkSpace(needed: number): void {
+    const { space, memory } = this.#context.client;
+    const free = Math.floor(space.free());
+    if (needed <= free) return;
+    const [code, place] = memory.sizes.hasWindow
+      ? (['ERR_DISK_FULL', 'disk'] as const)
+      : (['ERR_LOG_FULL', 'log'] as const);
+    throw new TangoError(
+      code,
+      `the ${place} has no space for a checkpoint: needed=${needed}, free=${free}`,
+    );
+  }
+}
