@@ -1,6 +1,6 @@
 /**
- * Keeps a thread's Lane open: makes one for each projection, and looks at everything that may stand against
- * it. Rare conditions belong here, not into Lane.append.
+ * Manages a thread's Lane: creates a lane for each projection, and checks the conditions that prevent
+ * appends before opening it. Checks for rare conditions belong here rather than in Lane.append.
  */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -12,7 +12,10 @@ import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
 
-/** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
+/**
+ * Larger payloads do not use the lane, which copies a payload after its position is granted. Readers would
+ * wait for the copy, and might fill the position first.
+ */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
 export class LaneKeeper {
@@ -25,7 +28,7 @@ export class LaneKeeper {
     this.#capacity = capacity;
   }
 
-  /** As Lane.append, in a flight of its own. */
+  /** Calls Lane.append in a new flight, reopening the lane if necessary, and counts the append. */
   append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
@@ -49,7 +52,7 @@ export class LaneKeeper {
         position = this.#reopen()?.append(entry, guard) ?? DECLINED;
       }
     } catch (error) {
-      // The caller's stack may be full. The entry may be in the log: no other one gets its number.
+      // After a stack overflow the entry may be in the log, so its sequence number must not be reused.
       client.sequence = sequence;
       throw error;
     } finally {
@@ -76,7 +79,7 @@ export class LaneKeeper {
     return position;
   }
 
-  /** As Lane.place, in a flight of its own. */
+  /** Calls Lane.place in a new flight, reopening the lane if necessary. */
   place(position: number, entry: PlacedEntry, headers: Int32Array): boolean {
     const { flight } = this.#client;
     flight.enter();
@@ -88,12 +91,12 @@ export class LaneKeeper {
     }
   }
 
-  /** The lane, if nothing stands against it now. */
+  /** Checks all conditions and opens the lane. Returns undefined if something prevents appends. */
   #reopen(): Lane | undefined {
     const client = this.#client;
     const { memory } = client;
     const { sequencer, threads } = memory;
-    // BEFORE everything else: what comes later raises another notice.
+    // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
     const notices = threads.notices();
     this.#lane?.close();
     if (!client.isCurrent) client.refreshProjection();

@@ -1,4 +1,7 @@
-/** The objects of one thread: their views, which one playback keeps at one position, and their changes. */
+/**
+ * Assembles the object runtime of one thread: the views, which one playback keeps at a common position, and
+ * the components that change them.
+ */
 
 import { DIRECTORY_ID } from './base/checkpoint-index.ts';
 import { inBody, type ObjectBinding, type ObjectPlayer } from './base/object-binding.ts';
@@ -43,9 +46,9 @@ import { ViewDigests } from './view-digests.ts';
 export interface ViewsOptions {
   readonly link: ViewsLink;
   readonly gate: OpenGate;
-  /** The option `compaction.trigger`; 0: there is no compaction. */
+  /** The option `compaction.trigger`, or 0 if compaction is disabled. */
   readonly compactAt: number;
-  /** Classes whose objects this thread can make views of without hosting them. */
+  /** The classes for which this thread can build views, even of objects that it has not opened. */
   readonly types: readonly ObjectType<unknown>[];
 }
 
@@ -106,7 +109,7 @@ export class Views {
     );
   }
 
-  /** The position of every view of this thread: every entry below it is played, none from it on. */
+  /** The position of all views of this thread. Every entry below it has been played, and no other entry. */
   get position(): Position {
     return this.playback.position;
   }
@@ -116,16 +119,17 @@ export class Views {
   }
 
   /**
-   * The object of that name in this thread, the same one each time; creates it if there is none. Plays its
-   * history. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_LOG_FULL, ERR_CLOSED.
+   * Opens the object called `name`, creating it if necessary, and plays its history. Resolves to the same
+   * instance each time. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_LOG_FULL or
+   * ERR_CLOSED.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    // A failure in a body fails the body, which would not see a rejected promise.
+    // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody) throw inBody('an object is opened');
     return this.#opened(type, name, options);
   }
 
-  /** Brings every view up to date with all calls that had returned before. Resolves to its position. */
+  /** Brings all views up to date with every call that has completed. Resolves to their position. */
   readonly sync = (): Promise<Position> => {
     const { gateway } = this.client;
     if (gateway === undefined) return this.link.inTurns(this.follow());
@@ -139,7 +143,7 @@ export class Views {
     return this.playback.position;
   };
 
-  /** Call now and then: others may wait for a checkpoint, or the data may have shrunk. */
+  /** Call periodically: other threads may be waiting for a checkpoint, or the data may have shrunk. */
   tend(): void {
     this.compaction.tend();
     this.#time.tend();
@@ -160,7 +164,7 @@ export class Views {
     return untilFound(read, signal, { sync: this.follow, next });
   }
 
-  /** BEFORE the gate closes: sends what this thread has changed, and gives up what it held. */
+  /** Sends this thread's queued changes and ends its session. Call it BEFORE the gate closes. */
   close(): void {
     this.sessions.close();
     this.#plain.flush();
@@ -196,13 +200,14 @@ export class Views {
       },
       marked: (mark, writer, position) => {
         this.checkpointer.marked(mark, writer, position);
-        // States that were asked for are given although nothing else may be called here.
+        // Another thread has requested states. Make sure that they are sent even if this thread is idle.
         if (this.compaction.isBusy) {
           this.fastPath.invalidate();
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
-        // A thread compares its own marks itself.
+        // Digests are compared only at the marks of other threads; a writer compares at its own marks
+        // itself.
         if (writer !== client.incarnation) this.#digests.marked(position + 1);
       },
       checkpointed: (index) => {
@@ -216,7 +221,7 @@ export class Views {
     };
   }
 
-  /** While an object is opened, the others give way to this thread instead. */
+  /** Waits for a checkpoint, except while an object is being opened: other threads yield to this one then. */
   *#awaitCheckpoint(position: Position): Procedure<void> {
     if (!this.isOpening) yield* this.requests.wait(position);
   }
@@ -239,7 +244,7 @@ export class Views {
     { id, name, options }: ObjectEntry,
     host: (player: ObjectPlayer) => void,
   ): ObjectBinding => {
-    /** From bind() on, which an object calls when it is made. */
+    /** Set by bind(), which the object calls in its constructor. */
     let participant = undefined as unknown as ObjectPlayer;
     let kept = this.link.keptFor(durabilityIn(options));
     const told = <T>(result: Promise<T>): Promise<T> => kept?.told(result) ?? result;
@@ -294,7 +299,10 @@ export class Views {
     else this.#plain.flush();
   }
 
-  /** If an update that a body needs was trimmed, the body starts over: its view cannot catch up. */
+  /**
+   * Reads an update. If it is trimmed, a running transaction has to restart, since its views cannot
+   * advance.
+   */
   #updateAt(at: LogReference): Update | undefined {
     const update = this.updateAt(at);
     const { current } = this.transactions;
@@ -321,12 +329,13 @@ export class Views {
     if (this.client.memory.views.drops() > this.directory.drops) this.play();
   };
 
-  /** If there is nothing new in the log, this takes three looks at shared memory. */
+  /** Brings the views up to date before a read. If the log has nothing new, this costs three atomic loads. */
   #catchUp(): void {
     // apply() sees the view as it is.
     if (this.playback.isApplying) return;
     this.gate.checkInTime();
-    // Own changes are read, awaited or not; but no read waits for a cluster: all else would wait, too.
+    // A read sees this thread's changes even if they were not awaited. In a cluster it does not wait for
+    // them, because that would block the whole thread.
     const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && client.gateway === undefined && !client.isMoving) this.#plain.settle();
@@ -339,15 +348,21 @@ export class Views {
     this.#runSync(this.playback.catchUp());
   };
 
-  /** Goes on at the thread's next rest: there may be no further call, and others wait for the checkpoint. */
+  /**
+   * Starts a compaction if one is due. It continues in the background, because this thread may make no
+   * further call while other threads wait for the checkpoint.
+   */
   compactSoon(): void {
     if (!this.compaction.isDue() || !this.gate.isOpen) return;
     this.fastPath.invalidate();
-    // If it fails, it is tried again when the log has grown.
+    // A failed compaction is retried when the log has grown.
     this.link.run(this.compaction.run()).catch(() => {});
   }
 
-  /** A thread that only makes blocking calls has no other opportunity: each of them goes on with it. */
+  /**
+   * Does the housekeeping that follows a change. A blocking call also advances a compaction in progress,
+   * because a thread that makes only blocking calls never returns to its event loop.
+   */
   readonly called = (isBlocking: boolean): void => {
     this.#plain.mayBePending ||= this.line.isPending;
     this.compactSoon();

@@ -1,4 +1,4 @@
-/** What every replicated object is made of: a view that apply() alone changes, in log order. */
+/** The base class of all replicated objects. An object's view is changed only by apply(), in log order. */
 
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -29,21 +29,21 @@ import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts'
 import { type Encoded, nestable, TrialContext, type Undo } from './trials.ts';
 import { notApplied, notRestored } from './view-failures.ts';
 
-/** @internal See ObjectPlayer. A symbol: every name may be taken by a class of the application. */
+/** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
 
 export abstract class ReplicatedObject<Operation = unknown> {
   readonly name: string;
   readonly #binding: ObjectBinding;
-  /** What apply() threw: the view can no longer be trusted. */
+  /** Set when the view can no longer be trusted, for example because apply() has thrown. */
   #failure: TangoError | undefined;
   #isApplying = false;
   readonly #framesOf = (operation: unknown): number => this.framesOf(operation as Operation);
-  /** @internal Its operations are lists that it makes itself, and never changes: they need no copies. */
+  /** @internal True if operations are arrays that the object creates and never mutates, so need no copy. */
   protected ownsOperations = false;
-  /** Nothing was changed or restored yet. */
+  /** True until the first change or restore. */
   #isFresh = true;
-  /** The state before the first change; undefined: the object could not give it. */
+  /** The encoded state before the first change. Undefined if encoding it failed. */
   #first: Uint8Array | undefined;
 
   /** @internal Use `tango.object`. */
@@ -70,7 +70,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
         this.#failure ??= error;
       },
       drop: (error) => {
-        // Goes back to the state before its first change, which takes no room.
+        // Restore the initial state to free the view's memory.
         if (this.#first !== undefined) this.#restoreAll(this.#first);
         this.#failure = error;
       },
@@ -84,41 +84,43 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Makes a change in the view. No other code does, and it has to be deterministic: no clock, no random
-   * numbers, no other object. Must not await. Returns the change's result, or a TangoError if it refuses the
-   * operation and changes nothing: then the caller gets that error thrown, and the view goes on.
+   * Applies an operation to the view and returns its result. No other code may change the view. It must be
+   * synchronous and deterministic: no clock, random numbers or other objects. To reject the operation,
+   * change nothing and return a TangoError. That error is thrown to the caller, and the view remains
+   * usable.
    */
   protected abstract apply(operation: Operation, at: ApplyContext): unknown;
 
-  /** Override it to refuse an operation (throw) before anything is appended. */
+  /** Validates an operation before it is appended. Override it, and throw to reject the operation. */
   protected check(_operation: Operation): void {}
 
   /**
-   * Override it to return false if apply() would change nothing in the view as it is now: then nothing is
-   * appended, and the caller gets what apply() returns. May depend on what the change names as its keys.
+   * Optional. Returns false if apply() would leave the current view unchanged. Nothing is appended then,
+   * and the caller gets what apply() returns. The answer may depend only on the keys that the change names.
    */
   protected hasEffect?(operation: Operation): boolean;
 
   protected [MAY_LACK_EFFECT]?(operation: Operation): boolean;
 
-  /** The whole state as a value, from which restore() makes the same view. */
+  /** Returns the whole state as a value, from which restore() rebuilds the same view. */
   protected abstract checkpoint(): unknown;
   protected abstract restore(state: unknown): void;
 
   /**
-   * For an object that keeps places in the log, as passed to apply(), and reads them with operationAt().
-   * Returns all places that the view keeps, so that the log keeps them as well. Needs relocation().
+   * Optional, for an object that stores log locations (the `at` of apply()) and reads them with
+   * operationAt(). Returns every location that the view stores, so that it is not trimmed. Requires
+   * relocation().
    */
   protected references?(): Iterable<ApplyContext>;
 
   /**
-   * The operation that puts into the log once more what is there at `at`; undefined: the view keeps `at` no
-   * longer. Its apply() replaces `at` by the new place if the view still keeps it, and changes nothing else:
-   * it does not count as a change.
+   * Returns an operation that appends the value at `at` again, or undefined if the view no longer stores
+   * `at`. Applying it must only replace `at`, if it is still stored, by the new location. It is not a
+   * change.
    */
   protected relocation?(operation: Operation, at: ApplyContext): Operation | undefined;
 
-  /** The state as it is now, in many slices, with its references() if there are any: SlicedObject. */
+  /** Optional. Captures the current state as a series of slices, with any references(). See SlicedObject. */
   protected freeze?(): FrozenState;
 
   /** @internal How the slices of freeze() are encoded. */
@@ -126,19 +128,19 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return Role.VALUE;
   }
 
-  /** @internal How many arrays an operation has around the application's values. */
+  /** @internal The number of nested arrays that an operation puts around the application's values. */
   protected framesOf(_operation: Operation): number {
     return 1;
   }
 
-  /** Takes the slices of freeze(), or what checkpoint() returned. */
+  /** Starts a restore. The result receives the slices of freeze(), or the value of checkpoint(). */
   protected restoring(): Restoring {
     return restoringWhole((state) => this.restore(state));
   }
 
   /**
-   * From here on a transaction calls apply() on trial; the function returned takes all of that back. Override
-   * it if copying the whole state is too expensive. See Undo for trials within trials.
+   * Called before a transaction applies changes speculatively. Returns a function that rolls them back. The
+   * default copies the whole state; override it if that is too expensive. See Undo for nested transactions.
    */
   protected tryOut(): Undo {
     const state = encodeValue(this.checkpoint(), `the state of ${this.name}`);
@@ -146,25 +148,26 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 
   /**
-   * Reads the view. Linearizable: it includes every change whose call had returned before, in any thread.
-   * `key`: what `read` depends on; without one, the whole object. Within a transaction the view stands
-   * still, and contains the transaction's own changes. Blocks only for an entry that its writer has not
-   * finished. Throws ERR_CORRUPT once apply() has failed, ERR_TRIMMED, ERR_CLOSED.
+   * Calls `read` on the up-to-date view, which includes every change that has completed in any thread. In a
+   * transaction, the view is the snapshot plus the transaction's own changes. Blocks only for an entry that
+   * is still being written. Throws ERR_TRIMMED, ERR_CLOSED, or ERR_CORRUPT once apply() has failed.
+   * @param key The key that `read` depends on. If omitted, the read depends on the whole object.
    */
   protected query<T>(read: () => T, key?: unknown): T {
     this.ready(key);
     return read();
   }
 
-  /** As query, for a read that follows immediately: the view may be looked at after this call. */
+  /** Brings the view up to date as query() does, so that the caller can read it directly afterwards. */
   protected ready(key?: unknown): void {
     if (!this.#isApplying) this.#binding.read(key);
     if (this.#failure !== undefined) throw this.#failure;
   }
 
   /**
-   * As query, then the operation at the place that `find` returns from the view; undefined: `find` returned
-   * none. Throws ERR_TRIMMED also if the log was trimmed by hand or, in history, trimmed since.
+   * Queries the view with `find`, and reads the operation at the log location that it returns. Returns
+   * undefined if `find` does. Throws ERR_TRIMMED if the location was trimmed manually or is in trimmed
+   * history.
    */
   protected operationAt(
     find: () => ApplyContext | undefined,
@@ -176,13 +179,13 @@ export abstract class ReplicatedObject<Operation = unknown> {
       if (at === undefined) return undefined;
       const operation = this.tryOperationAt(at);
       if (operation !== undefined) return operation;
-      // The value was moved before the trim, and a view that has caught up knows where.
+      // A value is relocated before it is trimmed, so a view that has caught up has its new location.
       if (before !== undefined && isSamePlace(before, at)) throw trimmedError(at.from);
       before = at;
     }
   }
 
-  /** As operationAt, for a place that came from the view; undefined: it is trimmed. */
+  /** Reads the operation at a log location from the view. Returns undefined if it has been trimmed. */
   protected tryOperationAt(at: ApplyContext): Operation | undefined {
     if (this.#isApplying) throw new TangoError('ERR_UNSUPPORTED', 'apply() must not read the log');
     const update = at instanceof TrialContext ? at.change : this.#binding.updateAt(at);
@@ -190,74 +193,74 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return decodeValue(update.bytes, update.start, update.end) as Operation;
   }
 
-  /** Identifies this thread's log client: never used twice, and different in every thread. */
+  /** The ID of this thread's log client. It differs between threads and is never reused. */
   protected get writer(): number {
     return this.#binding.writer;
   }
 
-  /** Resolves after the event loop has had a turn. */
+  /** Yields to the event loop, and resolves afterwards. */
   protected turn(): Promise<void> {
     return this.#binding.turn();
   }
 
   /**
-   * Changes the object; resolves to what apply() returns at the change's place in the log. `keys`: what it
-   * changes, and what its result depends on; none: the whole object. `term`: ANY_TERM for a change that is
-   * made even if the thread has lost its session.
+   * Appends an operation, and resolves to what apply() returns for it at its position in the log.
+   * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
+   * @param term Pass ANY_TERM to make the change even if the thread has lost its session.
    */
   protected change<R>(
     operation: Operation,
     keys: readonly unknown[] = [],
     term?: number,
   ): Promise<R> {
-    // A failure in a body fails the body, which would not see a rejected promise.
+    // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.#binding.isInBody()) return Promise.resolve(this.changeSync<R>(operation, keys));
     return inTurns(this.#changed<R>(operation, keys, term));
   }
 
-  /** As change; blocks. */
+  /** The blocking variant of change(). Returns what apply() returns. */
   protected changeSync<R>(operation: Operation, keys: readonly unknown[] = [], term?: number): R {
     const update = this.#updateOf(operation, keys);
     return this.#result<R>(this.#binding.changeSync(update, true, term, operation));
   }
 
-  /** As change, but without a result: resolves once the change is in the log, and plays nothing. */
+  /** Appends an operation without waiting for its result. Resolves once the operation is in the log. */
   protected write(operation: Operation, keys: readonly unknown[] = []): Promise<void> {
     if (this.#binding.isInBody()) return Promise.resolve(this.writeSync(operation, keys));
     try {
       const update = this.#updateOf(operation, keys);
-      // Only one promise for each change, since there may be many changes.
+      // Return the binding's promise directly. A second promise per change is costly in large batches.
       return this.#binding.change(update, false, undefined, operation) as Promise<undefined>;
     } catch (error) {
       return inTurns(Promise.reject(error));
     }
   }
 
-  /** As write; blocks. */
+  /** The blocking variant of write(). Returns once the operation is in the log. */
   protected writeSync(operation: Operation, keys: readonly unknown[] = []): void {
     this.#binding.changeSync(this.#updateOf(operation, keys), false, undefined, operation);
   }
 
-  /** Runs `body` as a transaction of its own, or as a part of the one that is under way. */
+  /** Runs `body` as a transaction, or as a nested part of the running transaction. */
   protected transact<T>(body: () => T): Promise<T> {
     return this.#binding.transact(body);
   }
 
-  /** As transact; blocks. */
+  /** The blocking variant of transact(). Returns what `body` returns. */
   protected transactSync<T>(body: () => T): T {
     return this.#binding.transactSync(body);
   }
 
   /**
-   * Waits until `read` finds something, and resolves to it. `read` is called each time the view has caught
-   * up. Rejects with what `read` throws, ERR_ABORTED, ERR_CLOSED; ERR_UNSUPPORTED in the body of a
-   * transaction. Keeps the thread alive meanwhile.
+   * Calls `read` each time the view has caught up, and resolves to its first result other than undefined.
+   * Keeps the thread alive meanwhile. Rejects with what `read` throws, ERR_ABORTED or ERR_CLOSED. Throws
+   * ERR_UNSUPPORTED in a transaction.
    */
   protected until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     return this.#binding.until(read, signal);
   }
 
-  /** Throws ERR_UNSUPPORTED in the body of a transaction: `what` waits for others. */
+  /** Throws ERR_UNSUPPORTED in a transaction. `what` describes the call, which may have to wait. */
   protected outsideBody(what: string): void {
     if (this.#binding.isInBody()) throw inBody(what);
   }
@@ -286,7 +289,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return result as R;
   }
 
-  /** Throws on trial. Otherwise a failure affects only its own object. */
+  /** Calls apply(). An error is rethrown if the change is speculative, and otherwise fails this view. */
   readonly #play = (update: Encoded, at: ApplyContext, isTrial = false): unknown => {
     if (!isTrial) {
       if (this.#failure !== undefined) return undefined;
@@ -309,8 +312,8 @@ export abstract class ReplicatedObject<Operation = unknown> {
   };
 
   /**
-   * A view that has failed takes part in no decision. Only what apply() gets can tell that there is no
-   * effect: the caller's operation may hold objects that look different once they have been encoded.
+   * Returns false only if the decoded operation has no effect: the caller's operation may contain objects
+   * that encoding changes. A failed view cannot decide, so it always returns true.
    */
   readonly #hasEffect = (update: Update, operation: unknown): boolean => {
     if (this.#failure !== undefined || this.hasEffect === undefined) return true;
@@ -318,21 +321,21 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return this.hasEffect(operationOf(update) as Operation);
   };
 
-  /** A view whose trial changes cannot be undone can no longer be trusted. */
+  /** Starts speculative changes. If their rollback throws, the view fails. */
   #begin(): Undo {
     const undo = this.tryOut();
     const tried = (): void => {
       try {
         undo();
       } catch (cause) {
-        const text = `the changes of a transaction cannot be taken back: object=${this.name}`;
+        const text = `the changes of a transaction cannot be rolled back: object=${this.name}`;
         this.#failure = new TangoError('ERR_CORRUPT', text, { object: this.name, cause });
       }
     };
     return undo.keep === undefined ? tried : nestable(tried, undo.keep);
   }
 
-  /** BEFORE the first change, or restored state: a recorded history begins from the state kept here. */
+  /** Saves the initial state, BEFORE the first change or restore. A recorded history starts from it. */
   #keepFirst(): void {
     if (!this.#isFresh) return;
     this.#isFresh = false;
@@ -352,13 +355,13 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** Throws for a failed view: it lacks changes, and a checkpoint of it would lose them for good. */
+  /** Captures the state. Throws for a failed view, whose checkpoint would lose changes permanently. */
   #frozen(): FrozenBytes {
     if (this.#failure !== undefined && this.#failure.code !== 'ERR_DROPPED') throw this.#failure;
     const what = `the state of ${this.name}`;
     const frozen = this.freeze?.();
     if (frozen === undefined) {
-      // Encoded immediately: what checkpoint() returns may be the view's own, and change with it.
+      // Encode at once: the value of checkpoint() may be part of the view, and change with it.
       return { pieces: [encodeState(this.checkpoint(), what, this.references?.())] };
     }
     const { slices, references = this.references?.() ?? [] } = frozen;
@@ -366,7 +369,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return { pieces, thaw: () => frozen.thaw?.() ?? [] };
   }
 
-  /** undefined also if it fails: encoding the state will fail then, too. */
+  /** Captures the references. Returns undefined if there are none or on an error, which encoding reports. */
   #frozenReferences(): FrozenReferences | undefined {
     if (this.references === undefined) return undefined;
     try {
@@ -380,7 +383,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
   }
 
-  /** A failure leaves a view that is not to be trusted. */
+  /** Starts a restore from encoded slices. If any step throws, the view fails. */
   #restoring(): { take(slice: Uint8Array): void; end(): void } {
     const restoring = this.restoring();
     let failure: TangoError | undefined;
@@ -401,7 +404,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     };
   }
 
-  /** The state in a checkpoint is as good as the history that it replaces: it also ends a failure. */
+  /** Restores an encoded state. This also clears a failure, because the state replaces the whole history. */
   #restoreAll(state: Uint8Array): void {
     this.#failure = undefined;
     try {
@@ -426,7 +429,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
   }
 }
 
-/** A copy for each call of an object's code, so that one call cannot affect the next. */
+/** Returns a new copy of the operation, so that one call of an object's code cannot affect the next. */
 function operationOf({ operation, bytes, start, end }: Encoded): unknown {
   if (operation === undefined) return decodeValue(bytes, start, end);
   return Array.isArray(operation) ? operation.slice() : operation;

@@ -1,8 +1,8 @@
 /**
- * The calls of one thread, in the order in which they were made. Plain changes share entries in the
- * outbox. A transaction waits until all of them are in the log, and calls made after it wait until its
- * outcome is known, however often it runs. On the direct link most calls have ended by the time they
- * return, and the line is empty. A blocking call first takes the calls before it to their end.
+ * Orders the calls of one thread. Plain changes share entries in the outbox. A transaction waits until all
+ * earlier changes are in the log, and later calls wait until its outcome is known, however often it is
+ * retried. A blocking call first completes the calls before it. On the direct link most calls complete
+ * before they return, so the queue is usually empty.
  */
 
 import type { CallSteps } from '../playback/call-steps.ts';
@@ -11,7 +11,7 @@ import { type Completion, Line, pause, Settled, Turns } from '../records/log.ts'
 import type { Change } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
 
-/** A change by itself, or a call in steps. */
+/** A queued call: either a plain change, or the steps of a call that may have to wait. */
 interface Item {
   readonly change?: Change;
   readonly steps?: CallSteps<unknown>;
@@ -21,11 +21,11 @@ interface Item {
 export class CallLine extends Line<Item> {
   readonly #link: ViewsLink;
   readonly #outbox: Outbox;
-  /** What the first item waits for. */
+  /** What the first item is waiting for. */
   #waitsFor: Settled<unknown> | undefined;
   #isGoingOn = false;
   #isSettling = false;
-  /** Why the thread has left the log, after which nothing is begun; undefined: it has not left. */
+  /** The reason why the thread has left the log, or undefined if it has not. No call starts afterwards. */
   #leftBecause: unknown;
 
   constructor(link: ViewsLink, outbox: Outbox) {
@@ -34,25 +34,25 @@ export class CallLine extends Line<Item> {
     this.#outbox = outbox;
   }
 
-  /** Whether some of this thread's calls have not taken effect yet. */
+  /** Whether any call of this thread has not taken effect yet. */
   get isPending(): boolean {
     return this.first !== undefined || !this.#outbox.isIdle;
   }
 
-  /** Adds a change that was made after calls that have not ended yet. */
+  /** Queues a change behind calls that are still in progress. */
   addChange(change: Change): void {
     this.add({ change, caller: change.completion });
   }
 
-  /** Runs a call after all those before it: at once if they have ended. */
+  /** Runs a call after all earlier calls, or immediately if there are none. */
   call<T>(steps: CallSteps<T>, caller: Completion<T>): void {
     this.add({ steps, caller });
     this.#goOn();
   }
 
   /**
-   * Blocks until everything that was called before has taken effect. Does nothing for an object's own
-   * code that runs meanwhile, such as its checkpoint(): that sees the view as it is.
+   * Blocks until all earlier calls have taken effect. Does nothing if it is called from an object's own
+   * code, such as checkpoint(), which sees the view as it is.
    */
   settle(): void {
     if (this.#isSettling || this.#isGoingOn || this.#link.client.flight.isOnStack) return;
@@ -69,9 +69,7 @@ export class CallLine extends Line<Item> {
     }
   }
 
-  /**
-   * Ends every call that has not ended, BEFORE the thread leaves the log: nothing is appended any more.
-   */
+  /** Fails every pending call with `error`. Call it BEFORE the thread leaves the log. */
   leave(error: unknown): void {
     this.#leftBecause = error;
     if (!this.#isGoingOn) this.#failAll();
@@ -81,7 +79,7 @@ export class CallLine extends Line<Item> {
     for (let item = this.first; item !== undefined; item = this.first) {
       this.take();
       try {
-        // Its `finally` blocks release what it holds.
+        // Run the call's `finally` blocks, which release its resources.
         item.steps?.return(undefined);
       } finally {
         item.caller.failed(this.#leftBecause);
@@ -90,7 +88,7 @@ export class CallLine extends Line<Item> {
     this.#waitsFor = undefined;
   }
 
-  /** Never runs within the turn of an actor: the bodies of transactions may block as they like. */
+  /** Processes the queue. Never runs inside an actor's step, so transaction functions are free to block. */
   #goOn(): void {
     if (this.#isGoingOn || this.#waitsFor?.isSettled() === false) return;
     this.#isGoingOn = true;
@@ -126,7 +124,7 @@ export class CallLine extends Line<Item> {
     this.#link.kick();
   }
 
-  /** Goes on once `waitsFor` is settled, which may happen within the turn of an actor. */
+  /** Resumes once `waitsFor` is settled. That may happen inside an actor's step, so resuming is deferred. */
   #wait(waitsFor: Settled<unknown>): void {
     this.#waitsFor = waitsFor;
     waitsFor.whenSettled(() => this.#link.atTurnEnd(() => this.#goOn()));
@@ -134,7 +132,7 @@ export class CallLine extends Line<Item> {
   }
 }
 
-/** Goes on as far as it can. Returns what the call waits for; undefined: it has ended. */
+/** Runs a call until it has to wait. Returns what it waits for, or undefined if the call has completed. */
 function goOn({ steps, caller }: Item): Settled<unknown> | undefined {
   let step: IteratorResult<Settled<unknown>, unknown> | undefined;
   try {

@@ -1,6 +1,7 @@
 /**
- * The time as the objects of a thread see it, and one timer for all their deadlines. The timer looks at the
- * clock instead of sleeping until the next deadline: the clock may jump, and other threads set earlier ones.
+ * Provides the time to the objects of a thread, and runs one timer for all their deadlines. The timer polls
+ * instead of sleeping until the next deadline, because the clock may jump and other threads may set earlier
+ * deadlines.
  */
 
 import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
@@ -9,9 +10,9 @@ import type { ThreadContext } from '../playback/thread-context.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Transactions } from './transactions.ts';
 
-/** A thread takes over from another one at its second look, which has to be within 100 ms. */
+/** The polling interval. A thread takes over from another at its second poll, which must be within 100 ms. */
 const LOOK_MS = 40;
-/** For how long slices of a backlog are begun, and the pause for other work after that. */
+/** A backlog is swept in slices for at most this long, followed by a pause for other work. */
 const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
 const FAILURE_PAUSE_MS = 1000;
@@ -26,11 +27,11 @@ export interface TimeContext extends ThreadContext {
 
 export class Timekeeper implements ObjectTime {
   readonly #context: TimeContext;
-  /** For each, when it may be swept again after a failure. */
+  /** The watched objects, each with the time at which it may be swept again after a failure. */
   readonly #watched = new Map<Swept, number>();
-  /** ViewTable.watches() at the last call of tend(). */
+  /** The value of ViewTable.watches() at the last call of tend(). */
   #watches = 0;
-  /** The timer is set, or its look is under way. */
+  /** Whether the timer is set or a poll is in progress. */
   #isLooking = false;
 
   constructor(context: TimeContext) {
@@ -49,7 +50,7 @@ export class Timekeeper implements ObjectTime {
     if (this.#context.playback.isApplying) return Number.NEGATIVE_INFINITY;
     const { current } = this.#context.transactions;
     if (current === undefined) return Date.now();
-    // The attempt that sets a thread's first deadline began without a look at the clock.
+    // The attempt that sets a thread's first deadline started without reading the clock.
     return (current.beganAt ??= Date.now());
   }
 
@@ -70,7 +71,9 @@ export class Timekeeper implements ObjectTime {
     this.#lookIn(LOOK_MS);
   }
 
-  /** Call now and then: an idle thread has to learn of deadlines, since the one that set them may end. */
+  /**
+   * Call periodically. An idle thread has to learn of deadlines, because the thread that set them may exit.
+   */
   tend(): void {
     const watches = this.#context.client.memory.views.watches();
     if (watches !== this.#watches) this.#lookIn(0);
@@ -81,20 +84,20 @@ export class Timekeeper implements ObjectTime {
     if (this.#isLooking || !this.#context.gate.isOpen) return;
     this.#isLooking = true;
     setTimeout(async () => {
-      // The next read reports what keeps the views from following.
+      // If the views cannot catch up, the next read reports the error.
       const pauseMs = await this.#look().catch(() => FAILURE_PAUSE_MS);
       this.#isLooking = false;
       if (this.#watched.size > 0) this.#lookIn(pauseMs);
     }, ms).unref();
   }
 
-  /** Resolves to the pause before the next look. */
+  /** Sweeps the watched objects. Resolves to the delay before the next poll, in milliseconds. */
   async #look(): Promise<number> {
     const { hosted, follow } = this.#context;
     await follow();
     let endMs: number | undefined;
     for (const [swept, fromMs] of this.#watched) {
-      // A view that is being opened is not yet at the position of the others.
+      // Skip a view that is being opened: it has not reached the position of the other views yet.
       const isHosted = hosted.byId.get(swept.id)?.object === swept.object;
       if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
       else if (isHosted && fromMs <= performance.now()) {
@@ -105,7 +108,10 @@ export class Timekeeper implements ObjectTime {
     return LOOK_MS;
   }
 
-  /** Sweeps until nothing is due, or until `endMs`: then the object goes to the end of the line. */
+  /**
+   * Sweeps an object until nothing is due. If `endMs` is reached first, moves the object to the end of the
+   * queue and returns true.
+   */
   async #hasBacklog(swept: Swept, endMs: number): Promise<boolean> {
     try {
       while (await swept.sweep()) {
@@ -115,7 +121,7 @@ export class Timekeeper implements ObjectTime {
         return true;
       }
     } catch {
-      // A full disk, for example, which the application's own changes report.
+      // The application's own changes report the cause, such as a full disk.
       this.#watched.set(swept, performance.now() + FAILURE_PAUSE_MS);
     }
     return false;

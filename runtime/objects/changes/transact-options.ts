@@ -1,4 +1,4 @@
-/** What `transact` accepts. */
+/** The options of `transact`, and the validation of its arguments. */
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 import {
@@ -11,15 +11,28 @@ import {
 } from '../records/log.ts';
 
 export interface TransactOptions {
-  /** Conflicts before ERR_CONFLICT, 0 … 1,000,000; default 100. */
+  /**
+   * How often the transaction is retried after a conflict before it fails with ERR_CONFLICT, 0 to
+   * 1,000,000.
+   * @default 100
+   */
   readonly retries?: number | undefined;
-  /** The body changes nothing: a change in it fails with ERR_INVALID_ARGUMENT. */
+  /**
+   * If true, any change inside the transaction throws ERR_INVALID_ARGUMENT.
+   * @default false
+   */
   readonly readOnly?: boolean | undefined;
-  /** Reads the view as it is, without checking the log for news. */
+  /**
+   * If true, the transaction reads this thread's views as they are, without first catching up with the log.
+   * @default false
+   */
   readonly stale?: boolean | undefined;
-  /** Checked before every attempt. */
+  /** Cancels the transaction with ERR_ABORTED. The signal is checked before each attempt. */
   readonly signal?: AbortSignal | undefined;
-  /** Whether the result waits for the disk; default: if any object that the body changes does. */
+  /**
+   * Whether the result waits until the changes are on disk. By default it waits if any object that the
+   * transaction changes is configured to wait.
+   */
   readonly durability?: Durability | undefined;
 }
 
@@ -41,10 +54,10 @@ const NO_OPTIONS = {
   durability: undefined,
 };
 
-/** Throws ERR_INVALID_ARGUMENT, ERR_ASYNC_TRANSACTION. */
+/** Validates the arguments and applies defaults. Throws ERR_INVALID_ARGUMENT or ERR_ASYNC_TRANSACTION. */
 export function checkTransact(body: unknown, options?: TransactOptions): CheckedTransact {
   if (typeof body !== 'function') throw invalid('body', body, 'a function');
-  // Functions that do not run to their end when they are called: 'AsyncFunction', 'GeneratorFunction' …
+  // Reject functions that do not run to completion when called: 'AsyncFunction', 'GeneratorFunction' …
   const kind = (body as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag];
   if (typeof kind === 'string' && kind.endsWith('Function')) throw asyncBody();
   if (options === undefined) return NO_OPTIONS;
@@ -57,13 +70,13 @@ export function checkTransact(body: unknown, options?: TransactOptions): Checked
   return { retries, readOnly, stale, signal: checkSignal(options.signal), durability };
 }
 
-/** Refuses a promise: a body that continued later would do so without its snapshot. */
+/** Throws if `result` is a promise: a transaction function that continued later would have no snapshot. */
 export function checkResult<T>(result: T): T {
   if (result === undefined || result === null) return result;
   const { then } = result as { then?: unknown };
   if (typeof then !== 'function') return result;
   const error = asyncBody();
-  // What it still does is no part of the transaction, and its failure would otherwise go unnoticed.
+  // The rest of the function is not part of the transaction. Warn if it fails, or that would go unnoticed.
   if (types.isPromise(result)) {
     result.catch((cause) => {
       error.cause ??= cause;
@@ -80,12 +93,14 @@ function asyncBody(): TangoError {
   return new TangoError('ERR_ASYNC_TRANSACTION', text);
 }
 
-/** The type of a transaction whose body is async: neither `await` nor then() compiles. */
+/** The return type of a transaction with an async function. Neither `await` nor then() compiles on it. */
 export interface AsyncBodyRefused {
   then(because: 'the body of a transaction must not await: do so before or after it'): never;
 }
 
-/** The body, if it returns a promise: not for `any`, nor for a body that only throws. */
+/**
+ * The type of a transaction function that returns a promise. Excludes `any` and functions that only throw.
+ */
 export type AsyncBody<T> = 0 extends 1 & T
   ? never
   : [T] extends [never]

@@ -1,7 +1,10 @@
 /**
- * What the body of a transaction has read and changed so far. Everything it reads belongs to one snapshot:
- * the view does not move while a body runs. Its own changes are made in the view when it reads what it has
- * changed, and taken back when it ends.
+ * The reads and changes that a transaction function has made so far. All reads belong to one snapshot,
+ * because the views do not advance while the function runs. When the function reads an object that it has
+ * changed, its changes are applied to the view speculatively. They are rolled back when the function
+ * returns.
+ *
+ * A nested transaction is called a part. A part can be rolled back on its own.
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -18,11 +21,11 @@ import {
 } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 
-/** Above every index, and unlike Infinity a small integer, which needs no memory of its own. */
+/** Greater than every index. Unlike Infinity, it is a small integer that V8 stores without an allocation. */
 const NO_EFFECT = 2 ** 30 - 1;
 const FIRST_ONLY = [0];
 
-/** Replaced by a list of one: pushing to an empty array allocates room for seventeen. */
+/** A shared empty array. The first element replaces it, since push() would allocate space for 17 elements. */
 const NO_ELEMENTS: never[] = [];
 
 export class Transaction {
@@ -30,38 +33,44 @@ export class Transaction {
   readonly #bytesMax: number;
   readonly #isStale: boolean;
   #reads: Read[] = NO_ELEMENTS;
-  /** Of some object, not of its keys alone. */
+  /** Whether any read depends on a whole object rather than on a key. */
   #readsWhole = false;
   #byObject: ReadKeys | undefined;
-  /** They take some 270 bytes each until the body ends. To pack them would take a third of its time. */
+  /**
+   * Each change uses about 270 bytes until the function returns. Packing them would cost a third of its
+   * time.
+   */
   #changes: Update[] = NO_ELEMENTS;
-  /** The object of each change. */
+  /** The object that each change belongs to. */
   #owners: Participant[] = NO_ELEMENTS;
-  /** The size of all changes. */
+  /** The encoded size of all changes. */
   #bytes = 0;
   /** The index of the first change that has an effect. */
   #firstEffect = NO_EFFECT;
   /** The index of each object's first change. */
   #firsts: readonly number[] = NO_ELEMENTS;
-  /** undefined: nothing was changed in the views. */
+  /** The speculative changes in the views, or undefined if there are none. */
   trials: Trials | undefined;
-  /** For each part under way, the outermost first: how many changes there were when it began. */
+  /** For each part in progress, outermost first, the number of changes when it began. */
   #parts: number[] = NO_ELEMENTS;
-  /** Something that the body reads was trimmed: this attempt cannot succeed any more. */
+  /** Set if something that the function reads was trimmed. The attempt cannot succeed then. */
   isLost = false;
-  /** By Date.now(); undefined: no object has needed the time. */
+  /** The start time according to Date.now(), or undefined if no object has needed the time. */
   beganAt: number | undefined;
   /** See RunningBody.atEnd. */
   #lastSteps: (() => void)[] | undefined;
-  /** Whether any object that it has read, or changed, waits for the disk; undefined: there is none. */
+  /**
+   * Whether any object that was read, or changed, waits for the disk. Undefined if there is no such object.
+   */
   readsWait: boolean | undefined;
   changesWait: boolean | undefined;
-  /** A part has asked for the disk, which no body around it may take from it. */
+  /** Whether a part has asked to wait for the disk. An enclosing transaction cannot override that. */
   partWaits = false;
 
   /**
-   * `bytesMax`: the size of everything that it changes. `isStale`: the snapshot may be long past. It does not
-   * tell whether a change will have an effect, so all of them are committed.
+   * @param bytesMax The limit for the encoded size of all changes.
+   * @param isStale Whether the snapshot may be out of date. It cannot show whether a change will have an
+   *   effect then, so all changes are committed.
    */
   constructor(snapshot: Position, bytesMax: number, isStale: boolean) {
     this.snapshot = snapshot;
@@ -83,9 +92,7 @@ export class Transaction {
     (this.#lastSteps ??= []).push(task);
   }
 
-  /**
-   * The body reads `key`, or the whole object without one. After this call its own changes are in the view.
-   */
+  /** Records a read of `key`, or of the whole object, and makes the transaction's changes visible in it. */
   read(participant: Participant, key: ObjectKey | undefined): void {
     const read = { object: participant.id, key };
     if (this.#reads.length === 0) this.#reads = [read];
@@ -95,8 +102,8 @@ export class Transaction {
   }
 
   /**
-   * The body changes something, which is not a read. Throws ERR_ENTRY_TOO_LARGE and ERR_TOO_MANY_STREAMS as
-   * soon as the changes cannot be committed together.
+   * Records a change, which does not count as a read. Throws ERR_ENTRY_TOO_LARGE or ERR_TOO_MANY_STREAMS as
+   * soon as the changes no longer fit in one commit.
    */
   change(participant: Participant, update: Update, operation: unknown): void {
     this.#add(participant, update, this.#isStale || participant.hasEffect(update, operation));
@@ -104,8 +111,8 @@ export class Transaction {
   }
 
   /**
-   * As change, but returns the result. That depends on what is there, so it counts as a read, too; without an
-   * effect it is nothing else.
+   * Records a change and returns its result. The result depends on the current state, so the change also
+   * counts as a read. A change without an effect counts only as a read.
    */
   changeAndRead(participant: Participant, update: Update, operation: unknown): unknown {
     if (update.keys.length === 0) this.read(participant, undefined);
@@ -114,17 +121,17 @@ export class Transaction {
       return participant.make(update);
     this.#add(participant, update, true);
     const result = this.#make(participant, update);
-    // The object has refused the operation, and has changed nothing.
+    // The object has rejected the operation and changed nothing.
     if (result instanceof TangoError) this.#forget(this.#changes.length - 1);
     return result;
   }
 
-  /** A part of the body begins, which may be taken back by itself. */
+  /** Starts a nested transaction. */
   beginPart(): void {
     this.#parts = [...this.#parts, this.#changes.length];
   }
 
-  /** The innermost part has ended, and is kept or taken back. What it has read stays read. */
+  /** Ends the innermost part, and retains or rolls back its changes. Its reads remain in either case. */
   endPart(isKept: boolean): void {
     const part = this.#parts.length;
     const first = this.#parts.pop() ?? 0;
@@ -134,8 +141,8 @@ export class Transaction {
   }
 
   /**
-   * undefined: there is nothing to commit. Each change was asked for its effect on the view as it was then,
-   * and that is the view of the snapshot if none before it had any. Without reads there can be no conflict.
+   * Returns the commit record, or undefined if no change has an effect. Each change was tested against the
+   * view at the time it was made, which equals the snapshot as long as no earlier change had an effect.
    */
   commit(): Commit | undefined {
     if (this.#lastSteps !== undefined) for (const task of this.#lastSteps) task();
@@ -144,7 +151,10 @@ export class Transaction {
     return { kind: RecordKind.COMMIT, snapshot: this.snapshot, reads, updates: this.#changes };
   }
 
-  /** As `asked`, or by the objects that it changes. Otherwise its result tells only what it has seen. */
+  /**
+   * Returns the durability of the result: `asked` if given, or else that of the changed objects. The result
+   * of a transaction without an effect also depends on the objects that it has read.
+   */
   durability(asked: Durability | undefined, hasEffect: boolean): Durability | undefined {
     if (this.partWaits) return 'commit';
     if (asked !== undefined) return asked;
@@ -156,7 +166,7 @@ export class Transaction {
     return waits ? 'commit' : 'later';
   }
 
-  /** A read of the whole object covers each of its keys. */
+  /** Returns the reads, except for key reads that a read of the whole object covers. */
   #uncoveredReads(): readonly Read[] {
     const whole = new Set<ObjectId>();
     for (const { object, key } of this.#reads) if (key === undefined) whole.add(object);
@@ -198,7 +208,7 @@ export class Transaction {
     this.#firsts = [...this.#firsts, this.#changes.length];
   }
 
-  /** Forgets the changes from this one on. Returns the objects that they concern. */
+  /** Discards the changes from index `first` on. Returns the objects that they belong to. */
   #forget(first: number): Set<Participant> {
     for (const update of this.#changes.splice(first)) this.#bytes -= recordBytes(update);
     this.#firsts = this.#firsts.filter((one) => one < first);
@@ -210,20 +220,20 @@ export class Transaction {
     return this.#firsts.some((first) => this.#owners[first] === participant);
   }
 
-  /** Makes the last change. One that fails is no part of the transaction: it would fail in every thread. */
+  /** Applies the last change speculatively. If it throws, it is discarded: it would fail in every thread. */
   #make(participant: Participant, update: Update): unknown {
     try {
       this.trials ??= new Trials();
       return this.trials.make(participant, update, this.#parts.length);
     } catch (error) {
       this.#forget(this.#changes.length - 1);
-      // It may be half made.
+      // The change may have been partly applied.
       this.trials?.takeBack(participant);
       throw error;
     }
   }
 
-  /** Makes all changes of the object in its view, unless they are there already. */
+  /** Applies all changes of an object to its view speculatively, unless that has been done already. */
   #try(participant: Participant): void {
     if (!this.#isChanged(participant) || this.trials?.has(participant)) return;
     const trials = (this.trials ??= new Trials());

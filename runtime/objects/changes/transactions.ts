@@ -187,7 +187,7 @@ export class Transactions {
           attempt.commit(outbox, term);
         }
         if (attempt.status === 'pending') yield attempt.whenEnded();
-        const { status, record } = attempt;
+        const { status, record }: Attempt<T> = attempt;
         if (status === 'failed') throw attempt.error;
         if (status === 'succeeded') {
           if (record !== undefined) precedence.hasWon();

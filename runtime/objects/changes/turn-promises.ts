@@ -1,45 +1,49 @@
 /**
- * The promises of changes that one turn of the event loop makes. They have one in common, and each caller
- * gets what follows from it: there may be thousands, and a closure for each costs more than the change.
+ * The promises of the changes made in one event-loop tick. The changes share one underlying promise, and
+ * each caller gets a promise derived from it. There may be thousands of changes, and a closure for each
+ * would cost more than the change itself.
  */
 
 import { isRefusedByDisk, type KeptResults, type OpenGate } from '../records/log.ts';
 import type { Outcome } from './change-queue.ts';
 
-/** So that few of them are in more than one entry: the next one may have to wait for room. */
+/** Limits the group so that it rarely spans entries, since a later entry may have to wait for space. */
 const CHANGES_MAX = 128;
 
 export class TurnPromises {
   readonly #gate: OpenGate;
   readonly #kept: KeptResults | undefined;
-  /** How many changes there are: the index of the next one. */
+  /** The number of changes so far, which is also the index of the next change. */
   count = 0;
   #left = 0;
   #taken = 0;
-  /** By index. Most changes have neither. */
+  /** Outcomes and errors by index. Most changes have neither. */
   #outcomes: Outcome[] | undefined;
   #errors: Map<number, unknown> | undefined;
-  /** What the disk has said of all of them. */
+  /** The error that waiting for the disk has produced. It applies to all the changes. */
   #refusal: unknown;
-  /** One was refused by the disk, and the others may have to wait for it. */
+  /**
+   * Set if the disk has rejected a change. That is reported at once; the other changes then wait
+   * separately.
+   */
   #isEarly = false;
   #end = (): void => {};
   readonly #ended = new Promise<void>((end) => {
     this.#end = end;
   });
 
-  /** `kept`: undefined if nothing waits for a disk. */
+  /** @param kept Delays results until they are durable. Undefined if the callers do not wait for the disk. */
   constructor(gate: OpenGate, kept: KeptResults | undefined) {
     this.#gate = gate;
     this.#kept = kept;
   }
 
-  /** False once its changes have ended, or there are so many that they would wait for long. */
+  /** Whether another change may join: the group is pending, is not full, and has the same durability. */
   takes(kept: KeptResults | undefined): boolean {
     return this.#left > 0 && this.count < CHANGES_MAX && kept === this.#kept;
   }
 
-  /** The promise of the next change. */
+  /** Adds a change and returns its promise. */
   add(): Promise<Outcome> {
     this.count++;
     this.#left++;
@@ -63,7 +67,7 @@ export class TurnPromises {
     });
   }
 
-  /** Called once for each change, in order, as reactions to a promise are. */
+  /** Returns the result of the next change. Promise reactions run in order, so a counter identifies it. */
   readonly #take = (): Outcome | Promise<Outcome> => {
     const index = this.#taken++;
     const value = this.#outcomes?.[index];

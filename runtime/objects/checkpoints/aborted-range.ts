@@ -1,11 +1,14 @@
-/** What a checkpoint says of the entries that it does not replace, which must not be trimmed. */
+/** Collects the verdicts that a checkpoint stores for the entries below its mark that must not be trimmed. */
 import type { KnownVerdicts } from '../base/checkpoint-table.ts';
 import type { Playback } from '../playback/playback.ts';
 import { lowestOf } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
 
-/** What a view that begins at `covered` cannot find out itself about the entries from `from` on. */
+/**
+ * Lists the aborted records between `limit` and `covered`, which a view that starts at `covered` cannot
+ * judge itself. Lowers the limit if a large record in that range has parts below it.
+ */
 export function* abortedFrom(
   client: LogClient,
   playback: Playback,
@@ -15,7 +18,7 @@ export function* abortedFrom(
   const aborted: [Position, number][] = [];
   const turns = new Turns(client.context, Turns.SHORT_STEPS);
   let limit = from;
-  // Below the limit in force no verdict is needed, and other limits applied.
+  // Entries below the previous limit need no verdict, and were judged under other limits.
   for (let position = Math.max(from, limitBefore); position < covered; position++) {
     if (turns.isOver()) yield* turns.next();
     const batch = yield* loader.load(position);
@@ -23,7 +26,7 @@ export function* abortedFrom(
     const records = yield* judge.whole(position, batch.records);
     const without = yield* judge.decide(position, records);
     for (const index of without) aborted.push([position, index]);
-    // Threads that judge by this checkpoint need the parts of the record.
+    // Threads that judge commits with this checkpoint need the parts of a large record.
     for (const [index, record] of batch.records.entries()) {
       if (record.kind !== RecordKind.LARGE || without.has(index)) continue;
       limit = Math.min(limit, lowestOf(record));

@@ -1,10 +1,11 @@
 /**
- * Checkpoints on request, between those that compaction writes. A thread that is far behind, such as one that
- * joins, asks for one. A thread that has played the log writes it, and all that are behind begin there.
+ * Checkpoints on request, in addition to those that compaction writes. A thread that is far behind, such as
+ * a new thread, requests a checkpoint. A thread that is up to date writes it, and the threads that are
+ * behind start from it.
  *
- *   far behind ──▶ ask ──▶ notice ──▶ another thread's next change: a checkpoint ──▶ play the rest
+ *   far behind ──▶ request ──▶ notice ──▶ another thread's next change writes a checkpoint ──▶ play the rest
  *
- * That is advice: without an answer the thread plays everything itself.
+ * This is only an optimization: without an answer, the thread plays the whole log itself.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { Right } from '../../../shared-memory/view-table.ts';
@@ -13,11 +14,11 @@ import { isWorthStates } from '../playback/stream-positions.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { type LogClient, type Position, type Procedure, pause } from '../records/log.ts';
 
-/** Fewer entries than this take less time than a checkpoint. */
+/** Playing fewer entries than this is faster than writing a checkpoint. */
 const ENTRIES_MIN = 8192;
-/** How many entries a new thread plays in a millisecond: it waits no longer than playing would take. */
+/** How many entries a new thread plays per millisecond. It waits no longer than playing would take. */
 const PLAYED_PER_MS = 500;
-/** How long a busy thread needs to answer, and one that rests: that one looks every 100 ms. */
+/** How long a busy thread needs to respond, and how long an idle thread does, which polls every 100 ms. */
 const [BUSY_MS, RESTING_MS] = [3, 120];
 const LOOK_MS = 0.5;
 
@@ -25,38 +26,39 @@ export class CheckpointRequests {
   readonly #client: LogClient;
   readonly #loader: EntryLoader;
   readonly #isPossible: boolean;
-  /** Requests up to here are met, or this thread has made them, or has tried to meet them. */
+  /** This thread ignores requests up to this position: they are met, are its own, or were attempted. */
   #settled: Position = 0;
-  /** Calls of this thread that wait for a checkpoint. */
+  /** The number of calls in this thread that are waiting for a checkpoint. */
   #waiting = 0;
 
-  /** `isPossible`: the log writes checkpoints by itself. */
+  /** @param isPossible Whether the log writes checkpoints automatically. */
   constructor(client: LogClient, loader: EntryLoader, isPossible: boolean) {
     this.#client = client;
     this.#loader = loader;
     this.#isPossible = isPossible;
   }
 
-  /** Whether another thread waits for a checkpoint. */
+  /** Whether another thread is waiting for a checkpoint. */
   get isDue(): boolean {
     return this.#client.memory.views.asked() > this.#settled && this.#waiting === 0;
   }
 
-  /** Up to where another thread wants a checkpoint; undefined: none does. Returns each request once. */
+  /** Returns the position that another thread wants covered, if any. Returns each request only once. */
   take(): Position | undefined {
     if (!this.isDue) return undefined;
     this.checkpointed(this.#client.memory.views.asked());
     return this.#settled;
   }
 
-  /** A checkpoint was played, or this thread begins one: requests up to `covered` are settled. */
+  /** Marks requests up to `covered` as handled, because a checkpoint was played or is being started. */
   checkpointed(covered: Position): void {
     this.#settled = Math.max(this.#settled, covered);
   }
 
   /**
-   * For a thread that has played everything below `from`. Ends when there is a checkpoint that leaves little
-   * to play, and otherwise after as long as it would take to play the rest.
+   * Requests a checkpoint for a thread that has played everything below `from`, if that is worthwhile.
+   * Returns when a newer checkpoint exists, or at the latest after the time that playing the rest would
+   * take.
    */
   *wait(from: Position): Procedure<void> {
     const { context, memory } = this.#client;
@@ -65,7 +67,7 @@ export class CheckpointRequests {
     const tail = this.#client.tail();
     const entries = tail - Math.max(from, covered);
     if (entries < ENTRIES_MIN || !isWorthStates(memory.views.states(), entries)) return;
-    // A checkpoint that is under way serves this thread as well.
+    // No request is needed if a checkpoint is already in progress.
     if (this.#waiting === 0 && memory.views.owner(Right.CHECKPOINT) === 0) {
       this.#settled = tail;
       memory.views.ask(tail);
@@ -85,7 +87,7 @@ export class CheckpointRequests {
     }
   }
 
-  /** What the newest checkpoint in the log covers. */
+  /** Returns the position that the newest checkpoint covers, or 0 if there is no checkpoint. */
   *#newest(): Procedure<Position> {
     return (yield* newestCheckpoint(this.#client, this.#loader))?.covered ?? 0;
   }

@@ -1,8 +1,8 @@
 /**
- * Whose turn it is to write a checkpoint, where several processes share the log. Two at once would do the
- * same work twice, and take twice the space. The thread whose mark
- * comes first in the log goes on. The others give way as long as it lives and says now and then that it still
- * writes. Within a process a right in shared memory does the same.
+ * Decides which process writes a checkpoint when several processes share the log. Two concurrent
+ * checkpoints would duplicate the work and use twice the space. The thread whose mark comes first in the
+ * log continues. Other threads yield as long as that thread is alive and appends heartbeats. Within a
+ * process, Right.CHECKPOINT in shared memory serves the same purpose.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
@@ -11,15 +11,18 @@ import { type LogClient, type Position, type Procedure, pause } from '../records
 import { OtherMark, RecordKind } from '../records/record.ts';
 import type { RecordAppender } from './record-appender.ts';
 
-/** How often the writer says so within a session timeout. After a whole one in silence its turn is over. */
+/** Heartbeats per session timeout. A writer that is silent for a whole timeout loses its turn. */
 const SAID_PER_SESSION = 10;
-/** How soon the end of a checkpoint is noticed. */
+/** How often the heartbeat procedure checks whether the checkpoint has ended. */
 const LOOK_MS = 40;
 
 export class CheckpointTurns {
   readonly #client: LogClient;
   readonly #appender: RecordAppender;
-  /** What `writer` will cover. The turn ends at `endMs`, or with its checkpoint. */
+  /**
+   * The current writer, and what its checkpoint will cover. The turn ends with that checkpoint or at
+   * `endMs`.
+   */
   #turn: { writer: number; covered: Position; endMs: number } | undefined;
 
   constructor(client: LogClient, appender: RecordAppender) {
@@ -27,34 +30,34 @@ export class CheckpointTurns {
     this.#appender = appender;
   }
 
-  /** Whether a thread of another process writes a checkpoint, as far as this one has played. */
+  /** Whether a thread of another process is writing a checkpoint, as far as this thread has played. */
   get isElsewhere(): boolean {
     return this.#isOfOther(this.#client.incarnation);
   }
 
-  /** The mark of a checkpoint was played. */
+  /** Called when the mark of a checkpoint has been played. */
   marked(writer: number, position: Position): void {
     if (this.#isOfOther(writer)) return;
     this.#turn = { writer, covered: position + 1, endMs: 0 };
     this.stillWriting(writer);
   }
 
-  /** `writer` has said that it still writes. */
+  /** Called when a heartbeat of `writer` has been played. */
   stillWriting(writer: number): void {
     const { context, times } = this.#client;
     if (this.#turn?.writer === writer) this.#turn.endMs = context.now() + times.sessionTimeoutMs;
   }
 
-  /** A checkpoint was played. */
+  /** Called when a checkpoint record has been played. */
   checkpointed(covered: Position): void {
     if (this.#turn?.covered === covered) this.#turn = undefined;
   }
 
-  /** Runs beside a checkpoint of this thread, and tells the other processes that it goes on. */
+  /** Appends heartbeats for the other processes while this thread writes a checkpoint, until `isOver()`. */
   *say(isOver: () => boolean): Procedure<void> {
     const { context, memory, times } = this.#client;
     if (memory.processes === undefined) return;
-    // If it ends, its process says so, and its turn is over.
+    // Register the thread, so that its process announces if it exits. That ends its turn.
     memory.views.raiseUsers(this.#client.incarnation);
     for (let saidMs = context.now(); !isOver(); yield* pause(LOOK_MS)) {
       if (context.now() - saidMs < times.sessionTimeoutMs / SAID_PER_SESSION) continue;
@@ -64,7 +67,7 @@ export class CheckpointTurns {
     }
   }
 
-  /** Whether it is the turn of another process than that of `incarnation`. */
+  /** Whether the turn belongs to a process other than the process of `incarnation`. */
   #isOfOther(incarnation: number): boolean {
     const { context, memory } = this.#client;
     if (memory.processes === undefined || this.#turn === undefined) return false;
@@ -74,7 +77,7 @@ export class CheckpointTurns {
   }
 }
 
-/** ERR_TRIMMED, as if the other checkpoint had been there before: the writer gives way, or tries again. */
+/** The error for a writer that has lost its turn. It is ERR_TRIMMED, so the writer gives up or retries. */
 export function overtakenError(mark: Position): TangoError {
   const text = `another thread is writing a checkpoint: position=${mark}`;
   return new TangoError('ERR_TRIMMED', text, { position: mark });

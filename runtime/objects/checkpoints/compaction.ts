@@ -1,12 +1,13 @@
 /**
- * Decides when to write a checkpoint and how much to trim, in the same way in memory, on disk and over etcd:
+ * Decides when to write a checkpoint and how much to trim. The rules are the same in memory, on disk and
+ * over etcd:
  *
  *   checkpoint   when it would replace at least twice its own size, and at least 4 MiB
  *   trim         up to the newest checkpoint that leaves `historyBytes` of changes (history-trimmer.ts)
  *
- * Both happen earlier if the log nears its limit or the disk fills up: history gives way first. A checkpoint
- * is exempt from the limit, so changes never compete with it for space. They only wait for it if they have
- * outrun it.
+ * Both happen earlier if the log nears its limit or the disk fills up, and history is sacrificed first.
+ * Checkpoints are exempt from the limit, so changes never compete with them for space. Changes wait for a
+ * checkpoint only if they have outrun it (backpressure.ts).
  */
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
@@ -29,14 +30,15 @@ import type { CheckpointContext } from './state-encoder.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /**
- * Checkpoints then add at most half to the bytes written, and a restart reads at most three times the data.
+ * A checkpoint is due when it replaces this many times its own size. Checkpoints then add at most half to
+ * the bytes written, and a restart reads at most three times the data.
  */
 const GARBAGE_PER_COST = 2;
-/** The default history, as a share of the limit, for a low and for a high `compaction.trigger`. */
+/** The bounds for the default history size, as a share of the limit. `compaction.trigger` picks the value. */
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
-/** A log that fills this share of its capacity or of its positions is too long. */
+/** The log is too long if it fills these shares of its capacity or of its positions. */
 const [BYTES_SHARE, POSITIONS_SHARE] = [7 / 8, 1 / 2];
-/** How often a thread checks the rules while it appends the least garbage. */
+/** How often a thread checks the rules while it appends LogGarbage.bytesMin() bytes. */
 const CHECKS = 16;
 const WAIT_MS = 1;
 
@@ -46,27 +48,25 @@ export interface CompactionContext extends CheckpointContext {
 }
 
 export class Compaction {
-  /** False: the application writes checkpoints and trims. */
+  /** False if compaction is disabled, and the application writes checkpoints and trims the log itself. */
   readonly isOn: boolean;
   readonly history: HistoryTrimmer;
   readonly backpressure: Backpressure;
-  /** This thread's counters at which isDue() checks the rules again. The first check comes at once. */
+  /** The values of this thread's counters at which isDue() checks the rules again. The first call checks. */
   checksAgainAt = { bytes: 0, appends: 0 };
   readonly #context: CompactionContext;
   readonly #garbage: LogGarbage;
   readonly #writer: WriterWatch;
   #isRunning = false;
-  /**
-   * The log's total bytes at which the history is trimmed next, and before which no checkpoint is retried.
-   */
+  /** The log's total bytes at which history is trimmed next, and at which a failed checkpoint is retried. */
   #trimAt = 0;
   #retryAt = 0;
-  /** The tail when a waiting change last made this thread compact. */
+  /** The tail at the end of the last runForSpace(). */
   #retriedAt: Position = -1;
-  /** What tend() saw last. */
+  /** The playback position and the lowest pin at the last call of tend(). */
   #tended = { position: 0, pin: Number.POSITIVE_INFINITY };
 
-  /** `trigger`: the option `compaction.trigger`; 0: there is no compaction. */
+  /** @param trigger The option `compaction.trigger`, or 0 if compaction is disabled. */
   constructor(context: CompactionContext, trigger: number) {
     const { memory, space } = context.client;
     const share = Math.max(HISTORY_SHARE_MIN, Math.min(trigger, HISTORY_SHARE_MAX));
@@ -102,7 +102,10 @@ export class Compaction {
     this.#garbage.opened(object, player);
   }
 
-  /** Call after a change: whether run() should be called. Checks the rules only now and then. */
+  /**
+   * Returns whether run() should be called. Call it after a change. It evaluates the rules only when this
+   * thread's counters have reached `checksAgainAt`, and then advances that threshold.
+   */
   isDue(): boolean {
     const { client, requests } = this.#context;
     const { appendedBytes, appends } = client.counters;
@@ -119,7 +122,7 @@ export class Compaction {
     return requests.isDue || (checks && (this.#isTrimDue() || this.#isCheckpointDue()));
   }
 
-  /** Call now and then: deletions and closed feeds make the log compactable without adding much to it. */
+  /** Call periodically. Deletions and closed feeds can make compaction due without adding much to the log. */
   tend(): void {
     const { client, playback } = this.#context;
     if (!this.isOn || this.#isRunning) return;
@@ -133,13 +136,13 @@ export class Compaction {
     if (hasPinMoved || hasChanged) this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
-  /** Applies both rules once, and answers requests. `isForced`: writes a checkpoint even if none is due. */
+  /** Applies both rules once, and answers requests. With `isForced`, writes a checkpoint even if not due. */
   *run(isForced = false): Procedure<void> {
     if (this.#isRunning) return;
     const { checkpointer, client, requests } = this.#context;
     this.#isRunning = true;
     try {
-      // FIRST: a request that cannot be met is not tried again at each change.
+      // Take the request FIRST, so that a request that cannot be met is not retried at every change.
       const requested = requests.take();
       const written = client.counters.checkpoints;
       if (this.#isTrimDue()) yield* this.#trim();
@@ -151,10 +154,13 @@ export class Compaction {
     }
   }
 
-  /** Calls run(), but stops waiting if the disk refuses writes: the checkpoint may never end. */
+  /**
+   * Calls run() for a change that lacks space. Returns early if the disk rejects writes, since the
+   * checkpoint may then never finish.
+   */
   *runForSpace(isForced = false): Procedure<void> {
     const { client } = this.#context;
-    // Deletions may have made a checkpoint possible that has failed before.
+    // Deletions may have made space for a checkpoint that failed before.
     if (this.#garbage.costMax() <= client.space.free() && this.#retriedAt !== client.tail())
       this.#retryAt = 0;
     const ended = new Settled<void>();
@@ -163,7 +169,9 @@ export class Compaction {
     this.#retriedAt = client.tail();
   }
 
-  /** For `tango.checkpoint`. Throws ERR_LOG_FULL if nothing trims a log that is far beyond its limit. */
+  /**
+   * Implements `tango.checkpoint`. Throws ERR_LOG_FULL if compaction is off and the log far over its limit.
+   */
   *checkpoint(): Procedure<Position> {
     const { checkpointer, client } = this.#context;
     if (!this.isOn && client.space.used() > OVERSHOOT * client.space.limit)
@@ -174,7 +182,7 @@ export class Compaction {
     return covered;
   }
 
-  /** Before a store is closed: writes a checkpoint if that is due, or makes the next open much faster. */
+  /** Call before a store is closed. Writes a checkpoint if it is due or makes the next open much faster. */
   *runAtClose(garbagePerCost: number, garbageMin: number): Procedure<void> {
     const { checkpointer, client } = this.#context;
     while (this.#isRunning) yield* pause(WAIT_MS);
@@ -188,7 +196,7 @@ export class Compaction {
     if (client.counters.checkpoints !== written) yield* this.#trim();
   }
 
-  /** Whether the log from `position` on leaves too little space or too few positions. */
+  /** Whether retaining the log from `position` on would leave too little space or too few positions. */
   readonly #isTooLong = (position: Position): boolean => {
     const { space, memory } = this.#context.client;
     if (memory.sequencer.tail() - position > POSITIONS_SHARE * space.positionsMax) return true;
@@ -214,7 +222,7 @@ export class Compaction {
     );
     const lacksPositions =
       client.memory.sequencer.tail() - garbage.start > POSITIONS_SHARE * client.space.positionsMax;
-    // What a transaction or a backup holds is not replaced.
+    // A checkpoint cannot replace what a transaction or a backup holds.
     return (
       (lacksPositions || garbage.bytes() >= least) &&
       garbage.bytes(lowestHold()) >= (lacksPositions ? 1 : least)
@@ -242,10 +250,10 @@ export class Compaction {
     const { sequencer, usage } = client.memory;
     const trimMark = sequencer.trimMark();
     this.#trimAt = usage.total() + this.#garbage.bytesMin();
-    // A pin that limits this trim may be gone before tend() has seen it.
+    // Record the pin now: a pin that limits this trim may be released before tend() sees it.
     this.#tended.pin = Math.min(this.#tended.pin, this.history.lowestPin());
     yield* this.history.trim(this.#isTooLong);
-    // The disk's free space grows only when the file has recorded the trim.
+    // Disk space is freed only when the trim has been persisted.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())
       yield* untilTrimsKept(client);
   }

@@ -1,10 +1,11 @@
 /**
- * The limit on the data of all objects: a share of `logBytes`, or of what the disk can hold. It is a policy,
- * so an estimate is enough, and a change that frees data is never refused.
+ * Enforces the limit on the data of all objects, which is a share of `logBytes` or of the disk's capacity.
+ * The limit is a policy, so an estimate is sufficient. A change that frees data is never rejected.
  *
- * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth, and
- * no change is examined. Near it, each change is tracked: its object estimates its growth (growth.ts). The
- * data is measured again only when too much was appended without being tracked, or before a doubtful refusal.
+ * Each checkpoint measures the data. Far from the limit, every byte appended since then counts as growth,
+ * and changes are not examined. Near the limit, each change is tracked: its object estimates its growth
+ * (growth.ts). The data is measured again only if too many untracked bytes were appended, or before a
+ * rejection that is in doubt.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
@@ -18,15 +19,15 @@ import type { Compaction } from './compaction.ts';
 import { expireDue } from './due-entries.ts';
 import { type Growth, growthsOf } from './growth.ts';
 
-/** The log has to hold two checkpoints and the changes between them. */
+/** The share of the capacity that data may use. The log must fit two checkpoints and the changes between. */
 const DATA_SHARE = 0.45;
-/** From this share of the maximum on, every change is tracked, and there is one warning. */
+/** Above this share of the maximum, every change is tracked and a warning is emitted once. */
 const NEAR_SHARE = 0.8;
 /** The share of the maximum by which the estimate may be wrong before the data is measured again. */
 const TOLERANCE = 1 / 64;
-/** After changes of this share of the maximum, nothing is refused without a new measurement. */
+/** After changes that amount to this share of the maximum, a rejection requires a new measurement. */
 const STALE_SHARE = 1 / 8;
-/** Until then, refusals spend at most this share of the time on measuring. */
+/** Otherwise, measurements before rejections use at most this share of the time. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
 
@@ -34,7 +35,7 @@ interface LimitContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
   readonly compaction: Pick<Compaction, 'isOn' | 'backpressure'>;
   readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
-  /** The time by which entries expire. */
+  /** Returns the time against which entries expire. */
   now(): number;
 }
 
@@ -43,7 +44,7 @@ interface Candidate {
   readonly bytes: number;
 }
 
-/** How many bytes the data of all objects may take. */
+/** Returns the maximum size of the data of all objects, in bytes. */
 export function dataBytesMax({ space }: LogClient): number {
   return Math.floor(DATA_SHARE * space.capacity());
 }
@@ -51,8 +52,8 @@ export function dataBytesMax({ space }: LogClient): number {
 export class DataLimit {
   readonly #context: LimitContext;
   /**
-   * Of this thread's last measurement: the earliest deadline in unopened maps, when another may start, the
-   * tail.
+   * From this thread's last measurement: the earliest deadline in maps that are not open, the earliest time
+   * for another measurement, and the tail.
    */
   #nextDeadline = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
@@ -62,7 +63,7 @@ export class DataLimit {
     this.#context = context;
   }
 
-  /** Whether changes of `bytes` have to go through refusalsOf(). */
+  /** Whether the log is so near a limit that changes of `bytes` have to pass refusalsOf(). */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
     if (compaction.backpressure.lacksSpace(bytes)) return true;
@@ -71,16 +72,16 @@ export class DataLimit {
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
   }
 
-  /** Call after creating an object: it adds more data than its entry has bytes. */
+  /** Call after creating an object, which adds more data than the size of its entry. */
   objectCreated(): void {
     if (!this.isNear(0)) this.#context.client.memory.usage.track(OBJECT_BYTES, 0);
   }
 
-  /** Waits until the log has space for the changes, which share an entry. Returns those that are refused. */
+  /** Waits until the log has space for the changes of one entry. Returns the rejected changes with errors. */
   *refusalsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
     let growths = yield* this.#growthsOf(changes);
-    // Expired entries and the time that a measurement takes may have changed the views.
+    // Estimate again, because the views may have changed during the expiry or the measurement.
     if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))
       growths = yield* this.#growthsOf(changes);
     const refusals = new Map<C, TangoError>();
@@ -127,7 +128,7 @@ export class DataLimit {
     );
   }
 
-  /** Expires entries and measures the data, as far as the decision depends on it. Returns whether it has. */
+  /** Expires entries and measures the data if the decision depends on it. Returns true if it did either. */
   *#tryImproveEstimate(growths: readonly Growth[]): Procedure<boolean> {
     const { client, playback, now } = this.#context;
     const needed = growths.reduce((sum, { bytes }) => sum + Math.max(0, bytes), 0);
@@ -138,27 +139,30 @@ export class DataLimit {
     const isInDoubt = (): boolean =>
       isRefused() ? this.#mayBeTooHigh(usage.data()) : this.#mayBeTooLow(usage.data());
     let hasMeasured = false;
-    // A checkpoint of this thread cancels the measurement, and needs time to start.
+    // A checkpoint of this thread cancels the measurement. Pause, so that the checkpoint can start.
     while (isInDoubt() && !(hasMeasured = yield* this.#tryMeasure())) yield* pause(RETRY_MS);
     const hasExpiredSince =
       hasMeasured && isRefused() && (yield* expireDue(client, playback, now()));
     return hasExpired || hasMeasured || hasExpiredSince;
   }
 
-  /** For changes that seem to fit. After a bulk removal, a measurement may reopen the fast path. */
+  /**
+   * Whether to measure although the changes seem to fit. After a bulk removal this may reopen the fast
+   * path.
+   */
   #mayBeTooLow({ bytes, untrackedBytes, hasBulkRemovals }: DataEstimate): boolean {
     const { client, checkpointer } = this.#context;
     const max = dataBytesMax(client);
-    // The parts of another process's checkpoint are untracked, and would cause one measurement after another.
+    // The parts of another process's checkpoint are untracked, and would trigger repeated measurements.
     if (checkpointer.turns.isElsewhere && bytes > NEAR_SHARE * max) return false;
     if (hasBulkRemovals && client.context.now() >= this.#nextMeasurementMs) return true;
     return untrackedBytes > TOLERANCE * max && bytes + untrackedBytes > NEAR_SHARE * max;
   }
 
-  /** For changes that would be refused. */
+  /** Whether to measure before rejecting changes. */
   #mayBeTooHigh({ hasBulkRemovals, bytesSinceMeasured }: DataEstimate): boolean {
     const { client, now } = this.#context;
-    // Threads that overwrite the same value at once each count the difference, so errors add up.
+    // Threads that overwrite the same value concurrently each count the difference, so errors accumulate.
     if (hasBulkRemovals || bytesSinceMeasured > STALE_SHARE * dataBytesMax(client)) return true;
     if (client.context.now() < this.#nextMeasurementMs) return false;
     // Other processes track their deletions in their own memory.

@@ -1,7 +1,6 @@
 /**
- * Expires the entries of maps that are due, so that they do not count against the limit. The usual sweep
- * waits behind the thread's other changes, one of which is waiting for this, so the commits are appended
- * directly.
+ * Expires the map entries that are due, so that they do not count against the size limit. The commits are
+ * appended directly: the regular sweep would queue behind the change that is waiting for this expiry.
  */
 import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';
@@ -9,10 +8,10 @@ import { type Commit, RecordKind, streamOf } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
 
 const KEYS_PER_COMMIT = 128;
-/** A commit aborts if one of its keys is changed meanwhile. After this many in a row, the map is left. */
+/** A commit aborts if one of its keys changes meanwhile. A map is skipped after this many aborts in a row. */
 const ABORTS_MAX = 8;
 
-/** `playback` is at the tail, and stays there. Returns whether anything was due at the time `now`. */
+/** Expires what is due at `now`, and returns whether anything was. `playback` starts and ends at the tail. */
 export function* expireDue(client: LogClient, playback: Playback, now: number): Procedure<boolean> {
   const appender = new RecordAppender(client);
   let wasDue = false;

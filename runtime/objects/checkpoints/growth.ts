@@ -1,4 +1,4 @@
-/** How much changes would add to the data, estimated before they are appended. */
+/** Estimates how much data changes would add, before they are appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { ALWAYS_ALLOWED, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
@@ -10,20 +10,23 @@ import {
   type Update,
 } from '../records/record.ts';
 
-/** If encoding a state after each change would exceed this, the changes share one estimate. */
+/** If encoding the state after each change would exceed this many bytes, the changes share one estimate. */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Growth {
-  /** Negative if the change frees data, or must go through for another reason. */
+  /** The added bytes. Negative if the change frees data, or must be accepted for another reason. */
   bytes: number;
-  /** Whether it also frees an unknown amount, which `bytes` leaves out. */
+  /** Whether the change also frees an unknown amount, which `bytes` does not include. */
   hasBulkRemoval: boolean;
 }
 
-/** For each change, its updates of one object. */
+/** The updates that each change makes to one object. */
 type Trial = Map<Growth, Update[]>;
 
-/** Built-in objects estimate their own operations. For other classes, the changes are applied and undone. */
+/**
+ * Returns the growth of each record. Built-in objects estimate their own operations. For other classes, the
+ * changes are applied, measured and rolled back.
+ */
 export function growthsOf(
   records: readonly ObjectRecord[],
   find: (object: ObjectId) => ObjectPlayer | undefined,
@@ -56,7 +59,8 @@ function estimate(update: Update, player: ObjectPlayer | undefined): number | un
 }
 
 /**
- * All estimates refer to the same view. `freed`: by key, what the previous update of it was credited with.
+ * Corrects an estimate so that the bytes of a key are credited only once, since all estimates are made
+ * against the same view. `freed` stores, by key, the bytes credited to the previous update.
  */
 function creditedOnce({ object, keys }: Update, bytes: number, freed: Map<string, number>): number {
   if (keys.length !== 1 || (bytes >= 0 && freed.size === 0)) return bytes;
@@ -66,7 +70,7 @@ function creditedOnce({ object, keys }: Update, bytes: number, freed: Map<string
   return bytes < 0 ? Math.min(bytes + before, ALWAYS_ALLOWED) : bytes + before;
 }
 
-/** Adds to each growth what its updates add. Updates that the object cannot apply count with their length. */
+/** Measures the updates and adds the results to their growths. If that throws, counts their encoded sizes. */
 function tryOut(player: ObjectPlayer, trial: Trial): void {
   let added: number[];
   try {

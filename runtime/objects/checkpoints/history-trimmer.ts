@@ -1,4 +1,4 @@
-/** Trims the log: by the rule for history, and for `tango.forget`. */
+/** Trims the log, automatically according to `historyBytes`, and on request for `tango.forget`. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { CheckpointTable, PlacedVerdicts } from '../base/checkpoint-table.ts';
@@ -12,9 +12,9 @@ export class HistoryTrimmer {
   readonly #context: CheckpointContext;
   readonly #historyBytes: number;
   readonly #checkpoints = new KnownCheckpoints();
-  /** Checkpoints below it cannot be found, because the file is damaged there. */
+  /** Checkpoints below this position cannot be found, because the file is damaged there. */
   #readableFrom: Position = 0;
-  /** What replacedBy() has returned for the checkpoints at these positions: it reads a whole checkpoint. */
+  /** Caches replacedBy(), which reads a whole checkpoint, by the position of the checkpoint record. */
   readonly #replaced = new Map<Position, Position>();
 
   constructor(context: CheckpointContext, historyBytes: number) {
@@ -22,13 +22,13 @@ export class HistoryTrimmer {
     this.#historyBytes = historyBytes;
   }
 
-  /** The lowest position that open feeds and snapshots need, in any thread; Infinity: none. */
+  /** Returns the lowest position that an open feed or snapshot of any thread needs, or Infinity. */
   lowestPin(): Position {
     const { threads, views } = this.#context.client.memory;
     return views.lowestPin(threads.count, (thread) => threads.state(thread) === ThreadState.ALIVE);
   }
 
-  /** Call after writing a checkpoint: other threads need not read what it replaces any more. */
+  /** Call after writing a checkpoint. Publishes that other threads need not read what it replaces. */
   *advanceStateStart(): Procedure<void> {
     const { client, playback } = this.#context;
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -36,8 +36,8 @@ export class HistoryTrimmer {
   }
 
   /**
-   * Trims up to the newest checkpoint after which the log still has `historyBytes` of changes and all that is
-   * pinned. Trims further, up to the newest one, while `isTooLong` for what would be left.
+   * Trims up to the newest checkpoint that leaves `historyBytes` of changes and everything that is pinned.
+   * While `isTooLong` is true for what would remain, trims further, at most up to the newest checkpoint.
    */
   *trim(isTooLong: (from: Position) => boolean): Procedure<void> {
     const { client, lowestHold } = this.#context;
@@ -57,7 +57,8 @@ export class HistoryTrimmer {
   }
 
   /**
-   * The checkpoints within the history, oldest first, and whether the history is complete from the first on.
+   * Returns the checkpoints that the history needs, oldest first. `isComplete` is true if the log from the
+   * first of them on contains the whole history.
    */
   #neededForHistory(
     table: CheckpointTable,
@@ -74,7 +75,7 @@ export class HistoryTrimmer {
       one = table.furthest(one.covered - 1)
     ) {
       needed.push(one);
-      // The bytes between a checkpoint's mark and its record are mostly its own, and are no history.
+      // The bytes between a checkpoint's mark and its record are mostly its own, and are not history.
       history += Math.max(0, space.used(one.position) - after);
       after = space.used(one.covered);
       isComplete = history >= this.#historyBytes && one.covered <= pin;
@@ -82,13 +83,13 @@ export class HistoryTrimmer {
     return { needed: needed.reverse(), isComplete };
   }
 
-  /** Trims below `position`, as far as no object and no transaction under way needs what is there. */
+  /** Trims below `position`, except for entries that an object or a running transaction needs. */
   *forget(position: Position): Procedure<void> {
     const { client, playback } = this.#context;
     yield* this.#trimTo(Math.min(position, yield* replacedTo(client, playback.loader)));
   }
 
-  /** Trims nothing if a pin below `unpinnedTo` appears while the trim waits for the disk. */
+  /** Trims below `position`. Trims nothing if a pin below `unpinnedTo` appears while waiting for the disk. */
   *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
     const { client, lowestHold } = this.#context;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;
@@ -98,7 +99,7 @@ export class HistoryTrimmer {
       if (record < position) this.#replaced.delete(record);
   }
 
-  /** 0 if the checkpoint is trimmed or damaged. */
+  /** Returns the position below which the checkpoint replaces the log, or 0 if it is trimmed or damaged. */
   *#replacedBy(checkpoint: PlacedVerdicts): Procedure<Position> {
     const { client, playback } = this.#context;
     let replaced = this.#replaced.get(checkpoint.position);
@@ -111,7 +112,7 @@ export class HistoryTrimmer {
     return replaced ?? 0;
   }
 
-  /** Damage in the history must not stop trimming: that is what removes it in the end. */
+  /** Returns the readable checkpoints. Damage must not stop trimming, which is what eventually removes it. */
   *#table(): Procedure<CheckpointTable> {
     const { client, playback } = this.#context;
     for (;;) {

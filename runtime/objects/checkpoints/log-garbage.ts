@@ -1,4 +1,6 @@
-/** Estimates what the next checkpoint would cost, and how much of the log it would replace for that. */
+/**
+ * Estimates the size of the next checkpoint (its cost), and how much of the log it would replace (garbage).
+ */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
@@ -8,16 +10,16 @@ import type { ObjectId } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
-/** The least garbage. */
+/** A checkpoint needs at least this much garbage: the smaller of a size and a share of the capacity. */
 const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
 const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */
 interface Last {
   readonly limit: Position;
-  /** The lowest position that it needs. */
+  /** The lowest position that the checkpoint needs. */
   readonly start: Position;
-  /** Its bytes in the log, and the part of them that relocated values take. */
+  /** The checkpoint's size in the log, and how much of that is relocated values. */
   readonly cost: number;
   readonly relocated: number;
   readonly dataBytes: number;
@@ -28,10 +30,12 @@ const NONE: Last = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
 export class LogGarbage {
   readonly #context: CheckpointContext;
   #last = NONE;
-  /** The size of each state in the last checkpoint, and the number of elements that its view had since. */
+  /**
+   * The size of each state in the last checkpoint, and the element count of each view then or when opened.
+   */
   #sizes = new Map<ObjectId, number>();
   readonly #counts = new Map<ObjectId, number>();
-  /** The share of the last checkpoint's data that seems to be left. */
+  /** The estimated share of the last checkpoint's data that has not been deleted. */
   #remaining = 1;
 
   constructor(context: CheckpointContext) {
@@ -40,7 +44,7 @@ export class LogGarbage {
 
   checkpointed({ sections, limit, relocated }: CheckpointIndex): void {
     const lowest = lowestIn(sections);
-    // A checkpoint that has left values where they were replaces little more than the one before it.
+    // Ignore a checkpoint that did not relocate its values: it replaces little more than the previous one.
     if (lowest < Number.POSITIVE_INFINITY && relocated === undefined) return;
     this.#sizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     const cost =
@@ -63,7 +67,7 @@ export class LogGarbage {
     if (count) this.#counts.set(object, count);
   }
 
-  /** Compares the number of elements in each view with that at the last checkpoint. Takes O(objects). */
+  /** Estimates deletions by comparing each view's element count with the saved count. Takes O(objects). */
   checkForRemovals(): void {
     const { directory, playback } = this.#context;
     let [before, now] = [0, 0];
@@ -82,12 +86,12 @@ export class LogGarbage {
     return Math.max(this.#last.start, this.#context.client.memory.sequencer.trimMark());
   }
 
-  /** What the last checkpoint took, less what has been deleted since. */
+  /** Returns the size of the last checkpoint, less what has been deleted since. */
   cost(): number {
     return Math.min(this.#last.cost * this.#remaining, this.costMax());
   }
 
-  /** The most that the next checkpoint is likely to take: everything since the last one may be new data. */
+  /** Returns a likely upper bound for the next checkpoint: everything since the last one may be new data. */
   costMax(): number {
     const { memory, space } = this.#context.client;
     const { cost, dataBytes } = this.#last;
@@ -96,12 +100,12 @@ export class LogGarbage {
     return Math.min(estimate, Math.max(cost, space.used(this.start)));
   }
 
-  /** The least garbage. */
+  /** Returns the least amount of garbage that justifies a checkpoint. */
   bytesMin(): number {
     return Math.min(GARBAGE_BYTES_MIN, GARBAGE_SHARE_MIN * this.#context.client.space.capacity());
   }
 
-  /** The bytes below `end` that a checkpoint would replace, beyond its own cost. */
+  /** Returns the bytes below `end` that a checkpoint would replace, less its own cost. */
   bytes(end: Position = Number.POSITIVE_INFINITY): number {
     const { memory, space } = this.#context.client;
     const from = Math.max(this.#last.limit, memory.sequencer.trimMark());

@@ -1,4 +1,6 @@
-/** Appends records by themselves: checkpoints, what is put into the log again, and changes in parts. */
+/**
+ * Appends records directly, without the outbox: checkpoints, relocated values, and parts of large changes.
+ */
 import { TangoError } from '../../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, entryFootprint } from '../../../shared-memory/entry-layout.ts';
 import type { Section } from '../base/checkpoint-index.ts';
@@ -25,27 +27,29 @@ import { encodeBatch, encodeRecord } from '../records/record-writer.ts';
 import { CHANGE_BYTES_MAX } from '../values/value-limits.ts';
 
 const PART_BYTES_MIN = 16;
-/** About what a state takes in the index of a checkpoint, without the positions of its parts. */
+/** The approximate size of a state's section in a checkpoint index, without the positions of its parts. */
 const SECTION_BYTES = 32;
-/** This many entries fill a chunk and leave little of it unused. */
+/** Entries are sized so that this many fill a chunk with little waste. */
 const ENTRIES_PER_CHUNK = 8;
-/** The most that an entry without streams takes beside its payload. */
+/** The maximum overhead of an entry without streams. */
 const ENTRY_BYTES = entryFootprint(0, 0, 0) + ENTRY_ALIGNMENT;
-/** What a part takes in the record that names it. */
+/** The size of a part's position in the record that lists the parts. */
 const POSITION_BYTES = 8;
-/** An entry whose record names parts, without their positions. */
+/** The size of an entry whose record lists parts, without the positions. */
 const LARGE_BYTES = BATCH_HEADER_BYTES + 1 + 8 + 4 + 4;
 
 export class RecordAppender {
   readonly #client: LogClient;
-  /** For the part that is being made: it is copied before the thread does anything else. */
+  /**
+   * The buffer for the current part. It can be reused, because a part is copied before anything else runs.
+   */
   #part = new Uint8Array(0);
 
   constructor(client: LogClient) {
     this.#client = client;
   }
 
-  /** The payload of the largest entry that leaves little of a chunk unused. */
+  /** The largest payload that wastes little of a chunk. */
   get bytesMax(): number {
     const { map, memory } = this.#client;
     const { chunkBytes } = memory.unit(map.units()[0]).chunks;
@@ -53,14 +57,14 @@ export class RecordAppender {
     return Math.min(memory.sizes.entryBytesMax, whole);
   }
 
-  /** The size of the largest change: one entry has to name all of its parts. */
+  /** The largest size of a change. It is limited because one entry has to list all of its parts. */
   get changeBytesMax(): number {
     const { entryBytesMax } = this.#client.memory.sizes;
     const inParts = Math.floor((entryBytesMax - LARGE_BYTES) / POSITION_BYTES) * this.#partBytes;
     return Math.max(entryBytesMax - BATCH_HEADER_BYTES, Math.min(CHANGE_BYTES_MAX, inParts));
   }
 
-  /** About the space in the log that states of these sizes take. */
+  /** Returns the approximate space that states of these sizes use in the log. */
   footprintOf(states: Iterable<number>): number {
     const perPart = this.#client.space.footprint(PART_OVERHEAD_BYTES + POSITION_BYTES, 0);
     const partBytes = Math.max(1, this.#partBytes);
@@ -83,7 +87,7 @@ export class RecordAppender {
     return positions[0];
   }
 
-  /** Appends bytes, in pieces, that a record will name; returns where they are. The first is the lowest. */
+  /** Appends bytes as parts for a later record, and returns their positions. The first is the lowest. */
   *parts(pieces: Iterable<Uint8Array>, urgent = true): Procedure<Position[]> {
     const parts: Position[] = [];
     const appends = new EntryAppends(this.#client, urgent);
@@ -97,7 +101,9 @@ export class RecordAppender {
     return parts;
   }
 
-  /** Appends states of objects in parts, which may lie in any order; returns where they are. */
+  /**
+   * Appends the states of objects as parts, which may land in any order. Returns a section for each state.
+   */
   *states(states: ReadonlyMap<ObjectId, EncodedState>): Procedure<Section[]> {
     const appends = new EntryAppends(this.#client);
     const turns = new Turns(this.#client.context);
@@ -119,31 +125,31 @@ export class RecordAppender {
   *record(record: BatchRecord, streams: readonly StreamId[]): Procedure<Position> {
     const { entryBytesMax } = this.#client.memory.sizes;
     const isSmall = recordBytes(record) + BATCH_HEADER_BYTES <= entryBytesMax;
-    // If parts are as short as their positions, the record that names them would not get any shorter.
+    // If parts are barely longer than their positions, the record that lists them would not be shorter.
     if (isSmall || this.bytesMax - PART_OVERHEAD_BYTES <= PART_BYTES_MIN) {
       return yield* this.append([record], streams);
     }
-    // The record that names the parts may itself be too large.
+    // The record that lists the parts may itself be too large.
     return yield* this.record(yield* this.inParts(record), streams);
   }
 
-  /** As parts(), for a record; returns one that names them. By themselves they have no effect. */
+  /** Appends a record as parts, which have no effect by themselves. Returns the record that lists them. */
   *inParts(record: BatchRecord, urgent?: boolean): Procedure<Large> {
     const bytes = encodeRecord(record);
     const parts = yield* this.parts([bytes], urgent);
-    // What it depends on, or else its parts alone: then no thread asks whether it took effect.
+    // A record that depends on nothing gets its first part as snapshot, so no thread needs a verdict on it.
     const snapshot = Math.min(dependsOn(record), parts[0]);
     return { kind: RecordKind.LARGE, snapshot, bytes: bytes.length, parts };
   }
 
-  /** Each part is valid until the next one. */
+  /** Splits bytes into parts. Each part is valid only until the next part is produced. */
   *#cut(pieces: Iterable<Uint8Array>): Iterable<BatchRecord> {
     const most = this.bytesMax - PART_OVERHEAD_BYTES;
     if (this.#part.length !== most) this.#part = new Uint8Array(most);
     for (const bytes of recut(pieces, this.#part)) yield { kind: RecordKind.PART, bytes };
   }
 
-  /** Puts the position into `positions`, at the latest when `appends` has ended; until then it is -1. */
+  /** Starts an append, and adds -1 to `positions`. The real position replaces it before `appends` ends. */
   *#add(
     appends: EntryAppends,
     records: readonly BatchRecord[],

@@ -1,13 +1,15 @@
 /**
- * Appends values that views keep at the beginning of the log once more at its end, so that the beginning can
- * be trimmed (protocol.md#references). These are ordinary updates of the objects, by the compacting thread.
+ * Some views store the log locations of values instead of the values. Relocation appends such values again
+ * at the tail, so that the start of the log can be trimmed (protocol.md#references). The compacting thread
+ * appends them as ordinary updates of the objects. Use a new instance for each run.
  *
  *   ──┬────────────────┬──────────────┬──────┬─────────▶
  *     │ a · b · · c ·  │  a' b' c'    │ mark │ states, record, trim up to the lowest reference
  *       in use: a b c    relocated
  *
- * An object replaces a reference only if it is still the one that was read: a change that comes in between,
- * or another relocation, wins. So other threads may relocate as well, and this thread may die anywhere.
+ * An object replaces a reference only if the reference is unchanged since it was read, so an intervening
+ * change or relocation wins. Other threads may therefore relocate concurrently, and this thread may die at
+ * any point.
  */
 
 import type { Player } from '../base/player.ts';
@@ -26,22 +28,22 @@ import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { RecordAppender } from './record-appender.ts';
 
 type Players = Iterable<readonly [ObjectId, Player]>;
-/** What each view refers to in one part of the log, or in several. */
+/** The references of each view into one section of the log. */
 type Step = Map<ObjectId, { readonly player: Player; readonly references: LogReference[] }>;
 
-/** The references in use are relocated in at least this many steps, the lowest first. */
+/** The references are relocated in about this many steps or more, lowest first. */
 const STEPS = 16;
-/** A step is sorted in one go. It has more references only if they are all in the same part of the log. */
+/** A step is sorted without yielding. It is larger than this only if its references are close together. */
 const STEP_REFERENCES_MAX = 8192;
 const PARTS = 4096;
-/** Objects and references between two looks at the clock. */
+/** The number of objects and references between two checks of the clock. */
 const LOOKED_AT_ONCE = 64;
 
 export class Relocation {
   readonly #client: LogClient;
   readonly #reader: ReferenceReader;
   readonly #appender: RecordAppender;
-  /** The space to leave free. */
+  /** The space to leave free for the states of the checkpoint. */
   readonly #stateBytes: number;
   /** The bytes that run() has appended. */
   #relocated = 0;
@@ -54,8 +56,9 @@ export class Relocation {
   }
 
   /**
-   * Relocates what is below `limit`, and returns the bytes that it has appended. Stops early if the memory or
-   * the disk would have no space left for `stateBytes`. `play` brings the views of `players` to the tail.
+   * Relocates the values below `limit`, and returns the number of bytes appended. Stops early if no space
+   * would be left for the states.
+   * @param play Plays the views of `players` to the tail.
    */
   *run(players: Players, limit: Position, play: () => Procedure<void>): Procedure<number> {
     for (const step of yield* this.#stepsBelow(limit, players)) {
@@ -69,7 +72,7 @@ export class Relocation {
     return this.#relocated;
   }
 
-  /** The bytes of the changes that the views refer to. */
+  /** Returns the total size of the updates that the views refer to. */
   *bytesOf(players: Players): Procedure<number> {
     const turns = new Turns(this.#client.context);
     let bytes = 0;
@@ -86,14 +89,14 @@ export class Relocation {
   }
 
   *#relocate(object: ObjectId, player: Player, references: LogReference[]): Procedure<boolean> {
-    // So that those of one entry are read together.
+    // Sort, so that references to the same entry are read together.
     references.sort((one, other) => one.position - other.position);
     const turns = new Turns(this.#client.context);
     let batch: Update[] = [];
     let bytes = BATCH_HEADER_BYTES;
     for (const at of references) {
       if (turns.isOver()) yield* turns.next();
-      // Another thread may have relocated the value, and trimmed.
+      // Another thread may have relocated the value and trimmed the log.
       const update = yield* unlessTrimmed(this.#updateFor(player, at));
       if (update === undefined) continue;
       const more = recordBytes(update);
@@ -115,7 +118,7 @@ export class Relocation {
 
   *#tryAppend(object: ObjectId, batch: readonly Update[], bytes: number): Procedure<boolean> {
     const needed = this.#appender.footprintOf([bytes]);
-    // Checked each time: other threads append meanwhile.
+    // Check for each entry, because other threads append meanwhile.
     if (needed + this.#stateBytes > this.#client.space.free()) return false;
     this.#relocated += needed;
     if (batch.length === 1) yield* this.#appender.record(batch[0], [streamOf(object)]);
@@ -124,7 +127,7 @@ export class Relocation {
     return true;
   }
 
-  /** What views refer to below `limit`, the lowest first. */
+  /** Groups the views' references below `limit` into steps, lowest first. */
   *#stepsBelow(limit: Position, players: Players): Procedure<Step[]> {
     const first = this.#client.memory.sequencer.trimMark();
     const perPart = Math.max(1, (limit - first) / PARTS);
@@ -145,7 +148,7 @@ export class Relocation {
         }
         while (!thawing.next().done) if (turns.isOver()) yield* turns.next();
       } finally {
-        // Also if this procedure is abandoned.
+        // Finish thawing even if this procedure is abandoned.
         while (!thawing.next().done);
       }
     }
@@ -153,7 +156,7 @@ export class Relocation {
   }
 }
 
-/** Joins neighbouring parts, so that each step but the last has at least `enough` references. */
+/** Merges adjacent sections, so that each step except the last has at least `enough` references. */
 function* joined(turns: Turns, parts: readonly Step[], enough: number): Procedure<Step[]> {
   const steps: Step[] = [];
   let taken = enough;

@@ -1,4 +1,4 @@
-/** What part of the log a checkpoint replaces. */
+/** Determines which prefix of the log a checkpoint replaces. */
 import type { PlacedVerdicts } from '../base/checkpoint-table.ts';
 import { lowestIn, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -6,15 +6,15 @@ import { dependsOn } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, Turns } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
-/** Skips the parts of states, which belong to no stream and depend on nothing. */
+/** Matches every stream. This skips the parts of states, which have no stream and depend on nothing. */
 const ANY_STREAM = { has: () => true };
 
-/** As replacedBy, for the newest checkpoint; 0 if there is none. */
+/** Returns replacedBy() for the newest checkpoint, or 0 if there is no checkpoint. */
 export function* replacedTo(client: LogClient, loader: EntryLoader): Procedure<Position> {
   for (;;) {
     const replaced = yield* unlessTrimmed(replacedByNewest(client, loader));
     if (replaced !== undefined) return replaced;
-    // There is a newer one by now, and the log was trimmed.
+    // A newer checkpoint has appeared and the log was trimmed. Try again.
   }
 }
 
@@ -23,7 +23,10 @@ function* replacedByNewest(client: LogClient, loader: EntryLoader): Procedure<Po
   return newest === undefined ? 0 : yield* replacedBy(client, loader, newest);
 }
 
-/** Nothing below it is needed, unless a commit above the checkpoint depends on it: then 0. ERR_TRIMMED. */
+/**
+ * Returns the position below which the checkpoint makes the log unnecessary. Returns 0 if a record between
+ * its mark and its record depends on entries below its limit. Throws ERR_TRIMMED.
+ */
 export function* replacedBy(
   client: LogClient,
   loader: EntryLoader,
@@ -34,10 +37,10 @@ export function* replacedBy(
     if (turns.isOver()) yield* turns.next();
     const batch = yield* loader.load(position, ANY_STREAM);
     if (typeof batch === 'string') continue;
-    // The writer had died, or had not announced its snapshot: the next checkpoint is above it.
+    // The record's writer had died or had not held its snapshot. The next checkpoint will cover the record.
     if (batch.records.some((record) => dependsOn(record) < limit)) return 0;
   }
-  // What views refer to was moved above the limit before; what could not be moved stays.
+  // Referenced values were relocated above the limit. Any that could not be relocated must stay.
   const lowest = lowestIn((yield* sectionsOf(client, loader, end)).values());
   return Math.min(limit, lowest);
 }

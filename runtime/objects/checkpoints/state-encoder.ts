@@ -1,4 +1,4 @@
-/** Encodes the states of objects at one position in turns, while their views move on. */
+/** Encodes the states of objects as of one position. It yields to the event loop while the views advance. */
 
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
@@ -16,7 +16,7 @@ export interface CheckpointContext extends ThreadContext {
     recorded(object: ObjectId): Player;
   };
   readonly directory: { objectOf(object: ObjectId): { readonly refers?: true } | undefined };
-  /** The lowest position that some living thread needs. */
+  /** Returns the lowest position that any live thread holds. */
   readonly lowestHold: () => number;
 }
 
@@ -24,9 +24,9 @@ export class StateEncoder {
   readonly #context: CheckpointContext;
   readonly #standing: StandingViews;
   readonly #frozen = new Map<ObjectId, FrozenBytes>();
-  /** Of what was taken, once encode() has ended. */
+  /** The encoded states. Complete once encode() has returned. */
   readonly states = new Map<ObjectId, EncodedState>();
-  /** Objects that have failed to give their state here: they would fail again. */
+  /** The objects whose state could not be encoded in this thread. They are not tried again. */
   readonly mute = new Set<ObjectId>();
 
   constructor(context: CheckpointContext) {
@@ -34,17 +34,17 @@ export class StateEncoder {
     this.#standing = context.playback.standing((object, player) => this.#freeze(object, player));
   }
 
-  /** How many bytes each of the states has. */
+  /** The size of each encoded state, in bytes. */
   get sizes(): number[] {
     return Array.from(this.states.values(), ({ length }) => length);
   }
 
-  /** The view that this thread hosts, unless it has failed, or failed to give its state. */
+  /** Returns this thread's view of an object, unless the view has failed or could not be encoded. */
   hosted(object: ObjectId): Player | undefined {
     return this.mute.has(object) ? undefined : this.#context.hosted.healthy(object);
   }
 
-  /** BEFORE the first object, and once the states are no longer needed. Thaws what is still frozen. */
+  /** Discards all states and thaws all views. Call it BEFORE taking views, and when done with the states. */
   clear(): void {
     this.#standing.begin();
     for (const { thaw } of this.#frozen.values()) for (const _step of thaw?.() ?? []);
@@ -52,15 +52,15 @@ export class StateEncoder {
     this.states.clear();
   }
 
-  /** Takes every view that hosted() returns, as it is now: later changes are not part of its state. */
+  /** Captures every view that hosted() returns. Later changes are not part of the captured states. */
   takeHosted(): void {
     this.#standing.begin(this.#context.playback.players);
   }
 
-  /** AFTER takeHosted(): views of other objects. */
+  /** Captures the views of further objects. Call it AFTER takeHosted(). */
   take(players: ReadonlyMap<ObjectId, Player>): void {
     for (const [object, player] of players) {
-      // An object that is opened meanwhile is asked for twice, at the same position.
+      // An object that was opened meanwhile is passed twice, at the same position.
       if (!this.#frozen.has(object)) this.#standing.add(object, player);
     }
   }
@@ -68,7 +68,7 @@ export class StateEncoder {
   *encode(): Procedure<void> {
     const turns = new Turns(this.#context.client.context);
     do {
-      // The one that was looked at, and those that have changed since.
+      // Encode the view that look() has just frozen, and the views that were frozen before a change.
       for (const [object, frozen] of this.#frozen) {
         for (const _step of this.#steps(object, frozen)) if (turns.isOver()) yield* turns.next();
       }

@@ -1,12 +1,13 @@
 /**
- * States that threads give to the one that writes a checkpoint. Each thread has the views of what it changes,
- * so the checkpointing thread need not play those changes itself.
+ * Lets other threads contribute states to a checkpoint. Each thread has views of the objects that it
+ * changes, so the checkpointing thread need not play those changes itself.
  *
  *   checkpointer   list of objects ──▶ mark ──▶ own states …… offers ──▶ record
  *   another thread                      └──▶ views frozen at the mark ──▶ parts ──▶ list of sections
  *
- * An object's state comes from the thread that has changed it last, so it is in the log once. All of it is
- * advice: a thread that gives no answer is not waited for, and parts that no record names mean nothing.
+ * An object's state comes from the thread that changed it last, so the state is appended only once. This is
+ * only an optimization: the checkpointer does not wait long for an answer, and parts that no record lists
+ * have no effect.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { NO_STATES, Right, STATES_COMING } from '../../../shared-memory/view-table.ts';
@@ -18,9 +19,9 @@ import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
 import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
-/** States of more objects are not asked for: a list of them has to fit in an entry. */
+/** The most objects whose states can be requested, because their list has to fit in an entry. */
 const WANTED_MAX = 1000;
-/** How long a thread has to say that it gives something, and to give it. */
+/** How long a thread has to announce an offer, and how long it has to deliver the states. */
 const ANSWER_MS_MAX = 10;
 const COMING_MS_MAX = 1000;
 const WAIT_PAUSE_MS = 0.5;
@@ -30,7 +31,7 @@ export class StateOffers {
   readonly #context: CheckpointContext;
   readonly #appender: RecordAppender;
   readonly #encoder: StateEncoder;
-  /** Whether this thread is encoding states for another one. Set here only. */
+  /** Whether this thread is encoding states for another thread. Read-only outside this class. */
   isOffering = false;
   #asked = 0;
 
@@ -40,7 +41,7 @@ export class StateOffers {
     this.#encoder = new StateEncoder(context);
   }
 
-  /** BEFORE the mark. Asks for nothing if there are too many objects, or the memory or disk is half full. */
+  /** Requests states, BEFORE the mark. Requests none if there are too many or the space is half used. */
   *ask(objects: readonly ObjectId[]): Procedure<void> {
     const { views } = this.#context.client.memory;
     const { space } = this.#context.client;
@@ -52,7 +53,7 @@ export class StateOffers {
     this.#asked = isAsked ? objects.length : 0;
   }
 
-  /** AFTER the mark: what other threads offer of it. */
+  /** Collects the states that other threads offer for the mark. Call it AFTER appending the mark. */
   *collect(mark: Position): Procedure<Map<ObjectId, Section>> {
     const { memory, context } = this.#context.client;
     const begin = context.now();
@@ -77,10 +78,10 @@ export class StateOffers {
     }
   }
 
-  /** This thread's playback is at the mark of another one: it freezes what that one asks for. */
+  /** Called when playback reaches another thread's mark. Freezes and offers the views that it requested. */
   marked(mark: Position, writer: number): void {
     const { views } = this.#context.client.memory;
-    // A checkpoint that has ended needs no states any more.
+    // A checkpoint that has already ended needs no states.
     const isWanted = views.owner(Right.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
     for (const object of this.#listAt<ObjectId>(isWanted ? views.wanted() : -1)) {
@@ -95,7 +96,7 @@ export class StateOffers {
     const ended = (): void => {
       this.#encoder.clear();
       this.isOffering = false;
-      // If it has failed, the other thread need not wait.
+      // If the offer has failed, withdraw it so that the other thread stops waiting.
       if (views.offerOf(this.#context.link.thread, mark) === STATES_COMING) {
         views.offer(this.#context.link.thread, mark, NO_STATES);
       }
@@ -104,7 +105,7 @@ export class StateOffers {
   }
 
   *#offer(mark: Position): Procedure<void> {
-    // Not within the playback that has met the mark.
+    // Leave the playback that reached the mark before doing any work.
     yield* pause(0);
     yield* this.#encoder.encode();
     const sections = yield* this.#appender.states(this.#encoder.states);
@@ -113,7 +114,9 @@ export class StateOffers {
       this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);
   }
 
-  /** Empty if `position` is below 0, or the list is trimmed or was never there. */
+  /**
+   * Reads the list at `position`. Returns an empty list if the position is negative, trimmed or unreadable.
+   */
   #listAt<T>(position: Position): readonly T[] {
     if (position < 0) return [];
     try {

@@ -11,10 +11,10 @@ import {
 } from '../records/log.ts';
 import { replacedBy } from './replaced-range.ts';
 
-/** The search for the newest checkpoint goes back from the tail, this much further in each round. */
+/** The search for the newest checkpoint starts at the tail, and extends by this factor in each round. */
 const SEARCH_FACTOR = 2;
 
-/** For a store that is being opened. Throws ERR_CORRUPT with file and offset, ERR_UNSUPPORTED. */
+/** Verifies a store that is being opened. Throws ERR_UNSUPPORTED, or ERR_CORRUPT with the file and offset. */
 export function* verifyState(client: LogClient): Procedure<void> {
   const { file, sequencer } = client.memory;
   let position = Math.max(sequencer.trimMark(), yield* findStateStart(client));

@@ -1,34 +1,31 @@
 /**
- * Notices that the thread that writes a checkpoint has stopped, for example because its event loop is
- * blocked.
+ * Detects that the thread writing a checkpoint has stalled, for example because its event loop is blocked.
  */
 import { Right } from '../../../shared-memory/view-table.ts';
 import type { LogClient } from '../records/log.ts';
 
-/**
- * How long the writer may show no heartbeat, and longer for a large state: one may be encoded in one step.
- */
+/** How long the writer may miss heartbeats. A large state adds time, since it may be encoded in one step. */
 const SILENT_MS = 200;
 const BYTES_PER_MS = 20_000;
 
 export class WriterWatch {
   readonly #client: LogClient;
   #seen = { writer: 0, beats: 0, ms: 0 };
-  /** Doubles with each takeover in a row: on an overloaded machine, no checkpoint would end otherwise. */
+  /** Scales the timeout, and doubles with each takeover in a row so that an overloaded machine can finish. */
   #factor = 1;
 
   constructor(client: LogClient) {
     this.#client = client;
   }
 
-  /** The thread of this process that writes a checkpoint; 0: none, or it has died. */
+  /** The live thread of this process that is writing a checkpoint, or 0 if there is none. */
   get incarnation(): number {
     const { memory, membership } = this.#client;
     const writer = memory.views.owner(Right.CHECKPOINT);
     return writer !== 0 && membership.lives(writer) ? writer : 0;
   }
 
-  /** Whether the writer of a checkpoint of about `bytes` has been silent for too long since earlier calls. */
+  /** Polls the heartbeat. Returns true if it has been silent too long for a checkpoint of about `bytes`. */
   isBlocked(bytes: number): boolean {
     const { context, memory } = this.#client;
     const now = {

@@ -1,11 +1,13 @@
-/** Calls in steps. */
+/**
+ * Calls that may have to wait are written as generators, so that async and blocking callers share the code.
+ */
 import { type LogClient, type Procedure, Settled } from '../records/log.ts';
 import type { Playback } from './playback.ts';
 
-/** Each value that it yields is something it waits for, and it goes on once that is settled. */
+/** The steps of a call. The generator yields what it waits for, and is resumed once that is settled. */
 export type CallSteps<T> = Generator<Settled<unknown>, T, void>;
 
-/** What the procedure returns. */
+/** Runs a log procedure as a step of a call, and returns its result. */
 export function* ran<T>(client: LogClient, procedure: Procedure<T>): CallSteps<T> {
   const settled = new Settled<T>();
   client.run(procedure, settled);
@@ -13,7 +15,7 @@ export function* ran<T>(client: LogClient, procedure: Procedure<T>): CallSteps<T
   return settled.take();
 }
 
-/** Brings the views up to date with all calls that had returned before, in any thread of this process. */
+/** Brings the views up to date with every call that has completed in any thread of this process. */
 export function* caughtUp(client: LogClient, playback: Playback): CallSteps<void> {
   if (client.isTail(playback.position)) return;
   if (!playback.tryPlayTo(client.tail())) yield* ran(client, playback.catchUp());

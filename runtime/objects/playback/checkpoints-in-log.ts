@@ -1,4 +1,7 @@
-/** The checkpoints in the log. Each record is read once, and of most only what it says about commits. */
+/**
+ * Finds and caches the checkpoints in the log. Each record is read once; usually only its verdicts are
+ * decoded.
+ */
 import {
   CHECKPOINTS_ID,
   decodeIndex,
@@ -17,12 +20,13 @@ export type Sections = ReadonlyMap<ObjectId, Section>;
 /** The checkpoints from some position on. */
 export class KnownCheckpoints {
   #table = new CheckpointTable();
-  /** Every checkpoint below it is in the table, or is not wanted. */
+  /** Every checkpoint below this position is in the table, or is not needed. */
   #end: Position = 0;
 
   /**
-   * The checkpoints from `start()` on that were not trimmed at one moment. `start` never decreases. Compare
-   * them with no later trim mark: that may be above all of them, because of one that is not among them.
+   * Returns the checkpoints from `start()` on that were all untrimmed at one moment. `start()` must never
+   * decrease. Do not compare the result with a later trim mark: a newer checkpoint may have moved the mark
+   * past all of them.
    */
   *from(client: LogClient, loader: EntryLoader, start: () => Position): Procedure<CheckpointTable> {
     const lowest = (): Position => Math.max(client.memory.sequencer.trimMark(), start());
@@ -31,7 +35,8 @@ export class KnownCheckpoints {
       try {
         yield* this.#learn(client, loader, trimmed);
         this.#table = this.#table.from(trimmed);
-        // Otherwise some may have been replaced, and trimmed, before they were read.
+        // If the start has moved, some checkpoints may have been replaced and trimmed before they were
+        // read.
         if (lowest() === trimmed) return this.#table;
       } catch (error) {
         if (!isTrimmedError(error) || lowest() === trimmed) throw error;
@@ -39,26 +44,26 @@ export class KnownCheckpoints {
     }
   }
 
-  /** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim has overtaken it. */
+  /** Adds the checkpoints that are new in the log. Throws ERR_TRIMMED if a trim overtakes the search. */
   *#learn(client: LogClient, loader: EntryLoader, trimmed: Position): Procedure<void> {
     const reader = new StreamReader(client, CHECKPOINTS_ID, Math.max(this.#end, trimmed));
     yield* reader.sync();
     const positions = reader.takeKnown(Number.POSITIVE_INFINITY);
     for (const position of positions) {
-      // Another checkpoint may have replaced it.
+      // The checkpoint may have been replaced and trimmed.
       const index = yield* unlessTrimmed(indexAt(loader, position));
       if (index !== undefined) this.#table.add({ ...decodeVerdicts(index, position), position });
     }
-    // AFTER all of them: a procedure that looks meanwhile has to find them, too.
+    // Advance only AFTER adding all of them, so that a concurrent search finds them too.
     this.#end = Math.max(this.#end, (positions.at(-1) ?? -1) + 1);
   }
 }
 
 class Found {
-  /** Those that the current state may depend on. */
+  /** The checkpoints that the current state may depend on. */
   readonly recent = new KnownCheckpoints();
   readonly all = new KnownCheckpoints();
-  /** Those of the record read last: most objects are opened after the same one. */
+  /** The sections of the record that was read last. Most objects are opened from the same checkpoint. */
   sections: { readonly position: Position; readonly all: Sections } | undefined;
 }
 
@@ -71,8 +76,8 @@ function foundOf(client: LogClient): Found {
 }
 
 /**
- * The checkpoints that a reader of `position` and what follows needs. Unless that lies in the history, they
- * are those that would be left if the history were trimmed: it may be large, on disk, and even damaged.
+ * Returns the checkpoints that are needed to read the log from `position` on. Checkpoints in the history
+ * are read only if `position` is in the history, which may be large, on disk, or even damaged.
  */
 export function* checkpointsInLog(
   client: LogClient,
@@ -88,7 +93,7 @@ export function* checkpointsInLog(
   return isEnough ? recent : yield* found.all.from(client, loader, () => 0);
 }
 
-/** The checkpoint that covers most of the log; undefined: there is none. */
+/** Returns the checkpoint that covers the most of the log, or undefined if there is none. */
 export function* newestCheckpoint(
   client: LogClient,
   loader: EntryLoader,
@@ -97,7 +102,7 @@ export function* newestCheckpoint(
   return all.furthest(Number.POSITIVE_INFINITY);
 }
 
-/** The encoded index in the record at `position`; undefined: there is none. Throws ERR_TRIMMED. */
+/** Returns the encoded index in the record at `position`, or undefined if it has none. Throws ERR_TRIMMED. */
 function* indexAt(loader: EntryLoader, position: Position): Procedure<Uint8Array | undefined> {
   const batch = yield* loader.load(position);
   if (typeof batch === 'string') return undefined;
@@ -105,7 +110,7 @@ function* indexAt(loader: EntryLoader, position: Position): Procedure<Uint8Array
   return records.find((record) => record.kind === RecordKind.CHECKPOINT)?.index;
 }
 
-/** The states in the checkpoint whose record is at `position`. Throws ERR_TRIMMED. */
+/** Returns the sections of the checkpoint whose record is at `position`. Throws ERR_TRIMMED. */
 export function* sectionsOf(
   client: LogClient,
   loader: EntryLoader,
@@ -121,13 +126,13 @@ export function* sectionsOf(
   return all;
 }
 
-/** No view starts from a checkpoint whose record is below `position` any more: there is a newer one. */
+/** Drops cached sections that are older than the checkpoint record at `position`. */
 export function forgetSections(client: LogClient, position: Position): void {
   const found = foundOf(client);
   if (found.sections && found.sections.position < position) found.sections = undefined;
 }
 
-/** The lowest position that one of the states refers to; Infinity: none. */
+/** Returns the lowest position that any of the states refers to, or Infinity. */
 export function lowestIn(states: Iterable<Pick<Section, 'lowest'>>): Position {
   let least = Number.POSITIVE_INFINITY;
   for (const { lowest = least } of states) least = Math.min(least, lowest);

@@ -1,20 +1,23 @@
-/** Keeps the views of an idle thread near the tail, and writes checkpoints that other threads wait for. */
+/**
+ * Keeps the views of an idle thread near the tail, and writes checkpoints that other threads are waiting
+ * for.
+ */
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import type { LogClient, Position } from '../records/log.ts';
 
 const LOOK_MS = 100;
-/** How far behind views may stay: a thread that does nothing costs next to nothing. */
+/** How many positions the views may lag. It is large, so that an idle thread uses almost no CPU. */
 const LAG_MAX = 2 ** 17;
-/** The next read reports what keeps the views from following; here it is tried again after so many looks. */
+/** The number of polls to skip after catching up has failed. The next read reports the error. */
 const LOOKS_AFTER_FAILURE = 10;
 
 interface FollowedViews {
   readonly position: Position;
-  /** An object is being played to that position, and would have to go on for longer. */
+  /** Whether an object is being played up to `position`. Advancing the views would prolong that. */
   readonly isOpening: boolean;
-  /** Plays to the tail. */
+  /** Plays the log to its tail. */
   sync(): Promise<unknown>;
-  /** Sees to checkpoints. */
+  /** Does periodic housekeeping, such as starting a checkpoint that is due. */
   tend(): void;
 }
 
@@ -31,7 +34,7 @@ export class Follower {
     this.#views = views;
   }
 
-  /** From the first object on. It keeps no thread alive. */
+  /** Starts polling. Call it when the first object is opened. The timer does not keep the thread alive. */
   begin(): void {
     if (this.#timer !== undefined || this.#hasEnded) return;
     this.#timer = setInterval(() => void this.#look(), LOOK_MS).unref();

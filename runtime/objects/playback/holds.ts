@@ -1,6 +1,7 @@
 /**
- * The positions that this thread needs, which must not be trimmed: the snapshot of a running transaction, and
- * the place from which it looks for an entry of its own. Others see only the lowest one (view-table.ts).
+ * The positions that this thread needs, and that no thread may trim: for example the snapshot of a running
+ * transaction, or the position from which it plays to an entry of its own. Only the lowest hold is
+ * published to other threads (view-table.ts).
  */
 import type { ThreadIndex, ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
@@ -10,9 +11,9 @@ import type { Position } from '../records/log.ts';
 export class Holds {
   readonly #table: ViewTable;
   readonly #thread: ThreadIndex;
-  /** undefined: nothing is held. */
+  /** The lowest hold, or undefined if nothing is held. */
   #lowest: Position | undefined;
-  /** Usually there are none. */
+  /** All other holds. There are usually none. */
   readonly #others: Position[] = [];
 
   constructor(table: ViewTable, thread: ThreadIndex) {
@@ -30,13 +31,13 @@ export class Holds {
     return this.#lowest;
   }
 
-  /** The lowest position that any living thread needs; Infinity: none. */
+  /** Returns the lowest position that any live thread holds, or Infinity. */
   lowestOfAll(threads: ThreadTable): Position {
     const lives = (thread: ThreadIndex): boolean => threads.state(thread) === ThreadState.ALIVE;
     return this.#table.lowestHold(threads.count, lives);
   }
 
-  /** Announce FIRST, then look whether a trim has passed it, then rely on it. */
+  /** Holds `position`. Place the hold FIRST, then check that the position is not trimmed, then rely on it. */
   hold(position: Position): void {
     const lowest = this.#lowest;
     if (lowest !== undefined) {
@@ -46,7 +47,7 @@ export class Holds {
     this.#table.hold(this.#thread, (this.#lowest = position));
   }
 
-  /** Once for each hold(position). */
+  /** Releases a hold. Call it exactly once for each hold(position). */
   release(position: Position): void {
     const others = this.#others;
     if (others.length === 0) {

@@ -1,20 +1,20 @@
 /**
- * Decides whether a commit record takes effect (protocol.md#commit): it does if and only if nothing that it
- * has read was changed between its snapshot and itself, by changes that have taken effect.
+ * Decides whether a commit record takes effect (protocol.md#commit). It does if and only if no effective
+ * change between its snapshot and the record modified something that it has read.
  *
  *   snapshot                    commit
  *      ▼                          ▼
- *   ───┬───┬───┬───┬───┬───┬───┬──┬───▶ log      looked at: the entries in [snapshot, commit), and
+ *   ───┬───┬───┬───┬───┬───┬───┬──┬───▶ log      checked: the entries in [snapshot, commit), and
  *      │ a │   │ b │   │   │ c │  │              the records before it in its own entry
  *
- * This follows from the log alone, so every thread comes to the same verdict, whatever it hosts, without
- * asking other threads and without a decision record. Usually the entries in between were just played, or
- * belong to streams of which nothing was read (grant-ring.ts). For the others, a thread looks up what other
- * threads have found (verdict-cache.ts), or reads the log.
+ * The verdict follows from the log alone. Every thread reaches the same verdict, whatever objects it hosts,
+ * without asking other threads and without a decision record. Usually the entries in between were just
+ * played, or belong to streams that the commit did not read (grant-ring.ts). Otherwise the thread uses a
+ * verdict that another thread has cached (verdict-cache.ts), or reads the log.
  *
- * Two bounds keep that short, and depend on positions alone: a commit CONFLICT_WINDOW or more above its
- * snapshot aborts, and so does one whose snapshot is below the limit of the last checkpoint record before
- * it, since what is there may be trimmed.
+ * Two bounds limit this work, and both depend only on positions. A commit aborts if it is CONFLICT_WINDOW
+ * or more positions above its snapshot. It also aborts if its snapshot is below the limit of the last
+ * checkpoint record before it, because those entries may be trimmed.
  */
 import { CheckpointTable, type KnownVerdicts } from '../base/checkpoint-table.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -30,17 +30,17 @@ import {
   RecentEntries,
 } from './recent-entries.ts';
 
-/** How far a commit that can succeed may be above its snapshot, in positions. */
+/** A commit aborts if it is this many positions or more above its snapshot. */
 export const CONFLICT_WINDOW = 2 ** 16;
 
 type Records = readonly BatchRecord[];
 
-/** An entry that is being judged. */
+/** The progress of judging one entry. */
 class Case {
   readonly position: Position;
   readonly records: Records;
   readonly aborted = new Set<number>();
-  /** The record that is being looked at, what it has read, and how far that was compared. */
+  /** The record being checked, its read set, and the next position to compare the reads with. */
   index = 0;
   reads: ReadSet | undefined;
   next: Position = 0;
@@ -56,7 +56,7 @@ export class Judge {
   readonly #client: LogClient;
   readonly #loader: EntryLoader;
   readonly recent = new RecentEntries();
-  /** Those in the log when this pass began, or jumped, and those that it has reached since. */
+  /** The checkpoints that existed when this playback began or jumped, and those that it has reached since. */
   #checkpoints = new CheckpointTable();
 
   constructor(client: LogClient, loader: EntryLoader) {
@@ -65,11 +65,12 @@ export class Judge {
   }
 
   /**
-   * For a pass that does not begin at 0: the checkpoints in the log. Those that are not in it were trimmed,
-   * and so were the entries that their limits apply to.
+   * Adds the checkpoints in the log, for a playback that does not start at position 0. Any checkpoint
+   * missing from the table was trimmed, along with the entries that its limit applies to.
    */
   learnAll(checkpoints: CheckpointTable): void {
-    // Some that this pass has reached may be trimmed, and their limits hold on.
+    // Merge: checkpoints that this playback has reached may be trimmed by now, but their limits still
+    // apply.
     this.#checkpoints = this.#checkpoints.with(checkpoints);
     this.recent.quietFrom = Number.POSITIVE_INFINITY;
   }
@@ -78,21 +79,23 @@ export class Judge {
     return this.#checkpoints.has(position);
   }
 
-  /** The pass has reached the checkpoint record at `position`: what is judged from now on is above it. */
+  /** Called when playback reaches the checkpoint record at `position`. Later commits are all above it. */
   passCheckpoint(position: Position, verdicts: KnownVerdicts): void {
-    // No snapshot is below the limit any more, so nothing below it will be looked at.
+    // No valid snapshot is below the limit any more, so older checkpoints are not needed.
     this.#checkpoints = this.#checkpoints.from(verdicts.limit);
     this.#checkpoints.add({ ...verdicts, position });
   }
 
-  /** The lowest snapshot, and the lowest part, with which a commit at `position` can succeed. */
+  /** Returns the lowest snapshot, and the lowest part, with which a commit at `position` can succeed. */
   limitAt(position: Position): Position {
     return this.#checkpoints.limitAt(position);
   }
 
   /**
-   * Which records of the entry have no effect; undefined: something has to be read first, see decide().
-   * `isOwn`: the thread has just appended the entry, and this pass plays all that the thread has open.
+   * Returns the records of an entry that abort, or undefined if the log has to be read first (see
+   * decide()).
+   * @param isOwn Whether this thread has just appended the entry, and this playback hosts all its open
+   *   objects.
    */
   tryDecide(position: Position, records: Records, isOwn = false): Aborted | undefined {
     let aborted: Set<number> | undefined;
@@ -101,7 +104,7 @@ export class Judge {
       const record = records[index];
       if (record.kind === RecordKind.LARGE) return undefined;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      // It has read what the thread has open, and nothing else.
+      // An own commit reads only hosted objects, so it is valid if none has changed since its snapshot.
       const isQuiet = index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
       if (isQuiet && !this.#isBeyond(record, position)) continue;
       const isValid = this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED);
@@ -109,7 +112,7 @@ export class Judge {
       isCompared ||= record.snapshot < position;
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
     }
-    // The writer alone tells its verdict: other threads would only wait for the same cache line.
+    // Only the writer caches its verdict. Other threads would just contend for the same cache line.
     if (isCompared && isOwn && !isOfOneObject(records)) {
       this.#client.memory.verdicts.put(position, told(records, aborted));
     }
@@ -117,8 +120,9 @@ export class Judge {
   }
 
   /**
-   * As tryDecide, for whole records; reads what it has to. A record that is still in parts has no effect
-   * (large-record.ts). Throws ERR_TRIMMED if a checkpoint has passed this thread.
+   * Returns the records of an entry that abort, reading the log as necessary. Pass the result of whole(): a
+   * record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed entries are
+   * trimmed.
    */
   *decide(position: Position, records: Records): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();
@@ -137,8 +141,8 @@ export class Judge {
   }
 
   /**
-   * The records of the entry at `position`, those in parts made whole unless they have no effect: their
-   * parts may be trimmed. Throws ERR_TRIMMED, ERR_CORRUPT.
+   * Returns the records of the entry at `position`, with large records reassembled. Aborted large records
+   * are left as they are, because their parts may be trimmed. Throws ERR_TRIMMED or ERR_CORRUPT.
    */
   *whole(position: Position, records: Records): Procedure<Records> {
     const hasAborted = (index: number): boolean => this.#known(position, index) === false;
@@ -150,7 +154,7 @@ export class Judge {
     return snapshot < this.#checkpoints.highestLimit && snapshot < this.limitAt(position);
   }
 
-  /** Whether the record `index` takes effect; undefined: no thread has told, and the log has to be read. */
+  /** Returns whether record `index` takes effect, or undefined if that cannot be known without reading. */
   #tryCompare(
     position: Position,
     records: Records,
@@ -173,7 +177,9 @@ export class Judge {
     return true;
   }
 
-  /** Continues a case to its end, or to an entry whose own case has to be decided first. */
+  /**
+   * Continues judging an entry. Returns an earlier entry that has to be judged first, or undefined if done.
+   */
   *#proceed(one: Case, found: Map<Position, JudgedEntry>): Procedure<Case | undefined> {
     const { position, records, aborted } = one;
     for (; one.index < records.length; one.index++) {
@@ -194,7 +200,7 @@ export class Judge {
         if (one.next === position) break;
         const entry = yield* this.#entryAt(one.next, found);
         const isHit = isTouched(one.reads, entry.records, entry.records.length, entry.aborted);
-        // Only changes that would conflict have to be decided.
+        // An earlier entry needs a verdict only if its changes would conflict.
         if (isHit && entry instanceof Case) return entry;
         one.isTouched = isHit;
       }
@@ -204,7 +210,7 @@ export class Judge {
     return undefined;
   }
 
-  /** The entry at `position`; a case if it is not known what has aborted. */
+  /** Returns the entry at `position` with its verdicts, or a Case if the verdicts are not known yet. */
   *#entryAt(position: Position, found: Map<Position, JudgedEntry>): Procedure<JudgedEntry | Case> {
     const recent = this.recent.get(position) ?? found.get(position);
     if (recent !== undefined) return recent;
@@ -235,7 +241,7 @@ function isTouched(reads: ReadSet, records: Records, end: number, aborted: Abort
   return false;
 }
 
-/** Every thread that plays such an entry has the object open, and has played what decides its commit. */
+/** Whether the entry is one commit on one object. Any thread that plays it can judge it without the cache. */
 function isOfOneObject(records: Records): boolean {
   const [record] = records;
   if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;

@@ -1,11 +1,12 @@
 /**
- * One pass over the log, in order: decides commits and makes changes in the hosted views
- * (protocol.md#commit). Far behind the tail it follows the backpointers of the hosted streams, or begins at a
- * checkpoint.
+ * Plays the log in order: judges commits, and applies changes to the hosted views (protocol.md#commit). How
+ * it advances depends on the distance to the tail:
  *
- *   position ─▶ near the tail: every position, one look at what is not hosted
- *            ─▶ far from it:   the hosted streams' positions alone
- *            ─▶ trimmed, or a checkpoint is ahead: its states, then on from what it covers
+ *   near the tail                    visit every position, and skip entries of objects that are not hosted
+ *   far from the tail                follow the backpointers of the hosted streams
+ *   trimmed, or a checkpoint ahead   restore the checkpoint's states, and continue from what it covers
+ *
+ * A pass is one call that plays entries. Only one pass runs at a time.
  */
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { NEWS_STREAMS } from '../../../shared-memory/view-table.ts';
@@ -41,11 +42,11 @@ import { type Aborted, bytesKept, NONE_ABORTED, NOTHING } from './recent-entries
 import { readStates } from './state-restorer.ts';
 import { hasMany, isLong, isWorthStates, ObjectStreams, positionsOf } from './stream-positions.ts';
 
-/** Between two looks whether the pass under way has ended. */
+/** The polling interval while waiting for another pass to finish. */
 const TURN_PAUSE_MS = 0.05;
-/** Records between two looks at the clock; a position without any counts as one. */
+/** The number of records between two checks of the clock. A position without records counts as one. */
 const PLAYED_AT_ONCE = 16;
-/** How many new positions count as being far behind. */
+/** Playback is far behind at this many positions, or at this many per hosted stream if that is more. */
 const [FAR, FAR_PER_STREAM] = [4096, 64];
 
 export class Playback {
@@ -56,17 +57,17 @@ export class Playback {
   readonly #streams = new ObjectStreams();
   readonly #listener: PlaybackListener;
   readonly #standing = new Set<StandingViews>();
-  /** Every entry below it is played, and none from it on. Set here only. */
+  /** Every entry below this position has been played, and no other entry. Read-only outside this class. */
   position: Position = 0;
-  /** What concerns the views that are or were hosted, for ViewTable.prepareToWait(). */
+  /** A bit mask of the streams that are or were hosted, for ViewTable.prepareToWait(). */
   news = 1 << (CHECKPOINTS_ID % NEWS_STREAMS);
-  /** Checkpoints that cover more are not for this pass. */
+  /** This playback ignores checkpoints that cover more than this position. */
   #most: Position = Number.POSITIVE_INFINITY;
-  /** A pass is under way, and knows only the streams that were hosted when it began. Set here only. */
+  /** Whether a pass is running. A pass knows only the streams hosted at its start. Read-only outside. */
   isOccupied = false;
-  /** Nothing is played: a body reads the views, and changes them on trial. */
+  /** Suspends playback while a transaction function reads the views and changes them speculatively. */
   isFrozen = false;
-  /** Objects are being changed or restored: reads within see the view as it is. Set here only. */
+  /** Whether views are being changed or restored. Reads then see the view as it is. Read-only outside. */
   isApplying = false;
 
   constructor(client: LogClient, listener: PlaybackListener = NO_LISTENER) {
@@ -82,7 +83,7 @@ export class Playback {
     return this.isOccupied || this.isFrozen || this.isApplying;
   }
 
-  /** Runs `body`, which changes views on trial and takes that back. */
+  /** Suspends playback while `body` changes views speculatively and rolls them back. */
   onTrial<T>(body: () => T): T {
     const wasFrozen = this.isFrozen;
     this.isFrozen = true;
@@ -93,7 +94,10 @@ export class Playback {
     }
   }
 
-  /** Calls `look` for each view that is added to the result, at the latest BEFORE the view changes. */
+  /**
+   * Returns a set of views to capture. `look` is called for each view in it, at the latest BEFORE it
+   * changes.
+   */
   standing(look: (object: ObjectId, player: Player) => void): StandingViews {
     const tryLook = (body: () => void): boolean => {
       if (this.isFrozen || this.isApplying) return false;
@@ -111,14 +115,14 @@ export class Playback {
 
   unhost(object: ObjectId): void {
     this.#changing(object);
-    // The next one in the same stream may be hosted already.
+    // The stream is reference-counted: the next object that reuses it may be hosted already.
     if (this.players.delete(object)) this.#streams.remove(streamOf(object));
   }
 
   /**
-   * Plays every entry below `limit`, at most the tail. Waits up to `holeFillMs` for writers that have a
-   * token, then decides. Throws ERR_CORRUPT, and ERR_TRIMMED if no checkpoint replaces a missing part of the
-   * log. What was played stays played.
+   * Plays every entry below `limit`, which must not exceed the tail. Waits up to `holeFillMs` for a writer
+   * that has a token, and then fills the hole. Throws ERR_CORRUPT, or ERR_TRIMMED if no checkpoint replaces
+   * a trimmed part of the log. Entries played before an error remain played.
    */
   *playTo(limit: Position): Procedure<void> {
     while (this.isOccupied || this.isFrozen) yield* pause(TURN_PAUSE_MS);
@@ -132,8 +136,9 @@ export class Playback {
         } catch (error) {
           if (!isTrimmedError(error)) throw error;
           if ((yield* this.#jump(this.#most)) || (yield* this.#passTrimmed(limit))) continue;
-          // Once more: the checkpoints that were just read may say that what is trimmed has aborted.
-          // A process that was cut off learns of a trim before it has the checkpoint, which is above it.
+          // Retry once: the checkpoints that were just read may show that the trimmed record has aborted.
+          // Also, a process that was disconnected learns of a trim before it receives the checkpoint above
+          // the trim.
           const trimmed = memory.sequencer.trimMark();
           if (trimmed === caughtUpAt) throw error;
           if (gateway !== undefined) yield* gateway.sync();
@@ -145,18 +150,18 @@ export class Playback {
     }
   }
 
-  /** Plays to the tail. If that is far, it may begin at a checkpoint that another thread writes now. */
+  /** Plays to the tail. If that is far, first waits briefly for another thread to write a checkpoint. */
   *catchUp(): Procedure<void> {
     if (yield* this.isFarBehind()) yield* this.#listener.farBehind(this.position);
     yield* this.playTo(this.#client.tail());
   }
 
-  /** Whether many entries are left to play up to the tail. */
+  /** Returns whether many entries remain to be played. */
   isFarBehind(): Procedure<boolean> {
     return hasMany(this.#client, this.#streams, this.position);
   }
 
-  /** As playTo, as far as there is nothing to wait for or to read twice. True: all the way. */
+  /** Plays towards `limit` as far as possible without waiting. Returns true if it has reached `limit`. */
   tryPlayTo(limit: Position): boolean {
     if (this.isOccupied || this.isFrozen) return false;
     if (this.position < limit) this.#pass(limit);
@@ -179,7 +184,10 @@ export class Playback {
     }
   }
 
-  /** Plays up to and including an entry that this thread has just appended; undefined: that has to wait. */
+  /**
+   * Plays up to and including an entry that this thread has just appended, without reading it back. Returns
+   * the outcomes of its records, or undefined if the entry cannot be played without waiting.
+   */
   tryPlayOwn(batch: RecordBatch, position: Position): readonly RecordOutcome[] | undefined {
     if (this.isOccupied || this.isFrozen) return undefined;
     try {
@@ -187,11 +195,11 @@ export class Playback {
       const { records } = batch;
       const isCertain = records.length === 1 && records[0].kind === RecordKind.UPDATE;
       const aborted = isCertain ? NONE_ABORTED : this.judge.tryDecide(position, records, true);
-      // An object's code may begin another pass, which would meet this very entry.
+      // Block other passes: an object's code may start one, which would play this entry again.
       this.isOccupied = true;
       return aborted && this.#take(batch, aborted);
     } catch {
-      // The entry is in the log all the same. A later pass gets that error again.
+      // The entry is in the log regardless. A later pass runs into the same error.
       return undefined;
     } finally {
       this.isOccupied = false;
@@ -199,8 +207,8 @@ export class Playback {
   }
 
   /**
-   * For a new pass that goes to `most` at most. Begins at the newest checkpoint up to there, or at `from` if
-   * there is none above it: nothing below `from` changes what is hosted.
+   * Positions a new playback that will not go beyond `most`. It starts from the newest checkpoint up to
+   * `most`, or from `from` if that is higher. No entry below `from` may affect the hosted views.
    */
   *begin(most: Position, from: Position = 0): Procedure<void> {
     this.#most = most;
@@ -213,7 +221,7 @@ export class Playback {
     return isLong(this.#client, this.#streams, { from: this.position, limit });
   }
 
-  /** Skips entries that concern no hosted view, as far as that is known without a look at the log. */
+  /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
   #pass(limit: Position): void {
     const { sequencer } = this.#client.memory;
     this.position = sequencer.nextOf(this.#streams, this.position, limit);
@@ -224,7 +232,7 @@ export class Playback {
     const { map, memory } = this.#client;
     const entries = limit - this.position;
     const far = Math.max(FAR, FAR_PER_STREAM * this.#streams.size);
-    // In the file an entry costs as much as it is long, so a few positions may be far.
+    // Reading from the file costs time in proportion to the bytes, so even a few positions can be far.
     const isInFile = this.#client.isEvicted(this.position);
     if ((entries < far && !isInFile) || map.sequencer === NO_SEQUENCER)
       return yield* this.#scan(limit);
@@ -233,7 +241,7 @@ export class Playback {
       : isWorthStates(memory.views.states(), entries);
     const mayJump = this.#listener.mayJump() && isStatesCheaper;
     if (mayJump && (yield* this.#jump(Math.min(limit, this.#most)))) return;
-    // What #pass() can skip needs no backpointers.
+    // Backpointers are unnecessary where #pass() can skip entries.
     if (memory.sequencer.knowsGrants(this.position)) return yield* this.#scan(limit);
     const positions = yield* positionsOf(this.#client, this.#streams, {
       from: this.position,
@@ -256,9 +264,9 @@ export class Playback {
     }
   }
 
-  /** Plays the next entries, as far as nothing has to be read first. Returns how many records they have. */
+  /** Plays the next entries that need no further reads. Returns the number of their records. */
   #trySome(limit: Position): number {
-    // Once for all of them: see #take().
+    // Leave the flight once for all entries, instead of in each #take().
     if (this.#client.flight.depth > 0) return this.#client.outside(() => this.#trySome(limit));
     let records = 0;
     const loaded = this.loader.tryLoadSome(this.position, limit, this.#streams);
@@ -271,12 +279,13 @@ export class Playback {
     return records;
   }
 
-  /** Plays the entry at `position`, whatever that takes. Returns how many records it has, at least 1. */
+  /** Plays the next entry, waiting and reading as necessary. Returns its number of records, at least 1. */
   *#playNext(): Procedure<number> {
     const { position } = this;
     const batch = yield* this.loader.load(position, this.#streams);
     if (this.#tryTake(batch) || typeof batch === 'string') return recordsOf(batch);
-    // There may be a section for each object in it, and what it says of commits is known already.
+    // Do not reassemble a checkpoint record whose verdicts are known: it may have a section for every
+    // object.
     const isKnown = this.#listener === NO_LISTENER && this.judge.hasLearnt(position);
     const records = isKnown ? [] : yield* this.judge.whole(position, batch.records);
     const aborted = yield* this.judge.decide(position, records);
@@ -285,7 +294,7 @@ export class Playback {
     return recordsOf(batch);
   }
 
-  /** False: something has to be read first. */
+  /** Plays a loaded entry. Returns false if judging it requires reading the log. */
   #tryTake(batch: LoadedBatch): boolean {
     const { position } = this;
     if (typeof batch === 'string') {
@@ -300,14 +309,14 @@ export class Playback {
   }
 
   #take(batch: RecordBatch, aborted: Aborted): readonly RecordOutcome[] {
-    // An object's code may take any amount of time, and no seal should wait for it.
+    // Leave the flight: an object's code may run for any length of time, and a seal must not wait for it.
     if (this.#client.flight.depth > 0) return this.#takeOutside(batch, aborted);
     const { position } = this;
     const { records, bytes } = batch;
     this.judge.recent.put(position, { records, aborted, bytes });
     this.isApplying = true;
     try {
-      // Usually there is one, and pushing to an empty array allocates room for seventeen.
+      // There is usually one record, and push() on an empty array would allocate space for 17 elements.
       const outcomes = records.length === 0 ? [] : [this.#effect(batch, 0, aborted)];
       for (let i = 1; i < records.length; i++) outcomes.push(this.#effect(batch, i, aborted));
       this.position = position + 1;
@@ -321,7 +330,7 @@ export class Playback {
     return this.#client.outside(() => this.#take(batch, aborted));
   }
 
-  /** Runs code of objects. */
+  /** Runs code of objects outside the flight, with `isApplying` set. */
   #foreign<T>(body: () => T): T {
     this.isApplying = true;
     try {
@@ -340,7 +349,7 @@ export class Playback {
         const { from = position } = record;
         const at = { position, index, update: 0, from };
         const result = this.#apply(record, at, writer);
-        // Most changes return one of these, and there may be thousands in a turn.
+        // Reuse constant outcomes for the common results: there may be thousands of changes per tick.
         if (result === undefined) return COMMITTED;
         return result === true ? RETURNED_TRUE : { committed: true, results: [result] };
       }
@@ -377,7 +386,10 @@ export class Playback {
     this.#listener.checkpointed(decodeIndex(encoded, position));
   }
 
-  /** Goes on from the newest checkpoint that covers more than was played, up to `most`. False: none does. */
+  /**
+   * Restores the views from the newest checkpoint between the current position and `most`. Returns false if
+   * there is no such checkpoint.
+   */
   *#jump(most: Position): Procedure<boolean> {
     for (let before: Position = -1; ; ) {
       const all = yield* checkpointsInLog(this.#client, this.loader, most);
@@ -391,21 +403,22 @@ export class Playback {
         const foreign = (body: () => void) => this.#foreign(body);
         const reading = { loader: this.loader, turns: new Turns(this.#client.context), foreign };
         const restore = yield* readStates(reading, this.players, sections);
-        // Only now: these checkpoints may say nothing about the positions that are skipped.
+        // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.
         this.judge.learnAll(all);
-        // All of them or none: what is read here may be trimmed before the last one is.
+        // Restore all views or none. That is why every state was read first: a trim can interrupt the
+        // reading.
         this.#foreign(() => restore((object) => this.#changing(object)));
         this.position = found.covered;
         return true;
       } catch (error) {
-        // A newer one has appeared meanwhile, and this one was trimmed.
+        // Retry if a newer checkpoint has appeared and this one was trimmed.
         if (!isTrimmedError(error) || found.position === before) throw error;
         before = found.position;
       }
     }
   }
 
-  /** Goes on after what is trimmed. False: something that concerns the hosted views may have been there. */
+  /** Skips the trimmed positions. Returns false if they may have contained changes to the hosted views. */
   *#passTrimmed(limit: Position): Procedure<boolean> {
     const trimmed = Math.min(limit, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
@@ -416,7 +429,7 @@ export class Playback {
     return true;
   }
 
-  /** BEFORE the view changes, or ends. */
+  /** Call BEFORE a view changes or is removed, so that checkpoints in progress can capture it. */
   #changing(object: ObjectId): void {
     for (const views of this.#standing) views.changing(object);
   }

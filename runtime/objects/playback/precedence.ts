@@ -1,41 +1,43 @@
 /**
- * Turns: threads that change the same object all the time would take the success from each other. A
- * transaction that has lost twice goes first. Other threads that change the object wait, and play what it
- * appends. Its thread goes on alone for a moment afterwards, since to hand over takes as long as many
- * changes. If it still loses, it goes before all threads, so that a large one succeeds among small ones.
+ * Gives a thread priority, so that transactions on a contended object do not keep aborting each other. A
+ * transaction that has had two conflicts gets priority for the object. Other threads that change the object
+ * wait, and play what it appends. Its thread keeps the priority briefly after succeeding, because a
+ * handover costs as much as many changes. If the conflicts continue, the transaction gets priority over all
+ * threads, so that a large transaction can succeed among small ones.
  *
  * Other threads never stop while a thread plays a long backlog, which may take hundreds of milliseconds. If
- * it cannot keep up, for example because its code is not compiled yet, they only slow down: each of their
- * changes waits briefly. All of this is advice, and every wait is short.
+ * that thread cannot keep up, for example because its code is not compiled yet, they only slow down: each
+ * of their changes waits briefly. Priority is advisory and never affects correctness, and every wait is
+ * bounded.
  *
- * The right holds the incarnation of the thread that goes first, negated once it has succeeded: from then on
- * each thread that waits may end the turn.
+ * Right.PRECEDENCE stores the incarnation of the thread that has priority. The value is negated once the
+ * transaction has succeeded; from then on, any waiting thread may revoke the priority.
  */
 import { Right } from '../../../shared-memory/view-table.ts';
 import { type LogClient, type Procedure, pause, type StreamId } from '../records/log.ts';
 import type { Playback } from './playback.ts';
 import { running } from './running.ts';
 
-/** How many conflicts a transaction has before it goes first with one object, and before all threads. */
+/** The conflicts after which a transaction gets priority for one object, and priority over all threads. */
 const CONFLICTS_MAX = 2;
 const CONFLICTS_ALONE_MAX = 4;
-/** A thread that has so many positions to play would lose again. */
+/** A thread that is this many positions behind would probably conflict again. */
 const FAR_BEHIND = 64;
-/** From this many positions on, catching up takes too long to stop other threads for it. */
+/** With this many positions to play, catching up takes too long to stop other threads for it. */
 const BACKLOG = 1024;
-/** For so long after a conflict, a thread goes first as soon as it falls far behind. */
+/** For this long after a conflict, a thread asks for priority as soon as it falls far behind. */
 const CONTESTED_MS = 200;
-/** How long others wait for a transaction that goes first: with one object, and before all threads. */
+/** How long other threads wait for a transaction with priority for one object, and over all threads. */
 const TRIES_MS_MAX = 100;
 const TRIES_ALONE_MS_MAX = 1000;
-/** How long a thread goes on afterwards. */
+/** How long a thread keeps its priority after succeeding. */
 const TURN_MS = 2;
-/** How long a change waits for a thread that catches up, and how many changes do. */
+/** How long each change waits for a thread that is catching up, and how many changes wait. */
 const CATCH_UP_MS_MAX = 5;
 const CATCH_UP_CHANGES_MAX = 20;
-/** Between two looks. To follow each single change would slow the thread that goes first. */
+/** The polling interval while waiting. Following every change would slow the thread that has priority. */
 const LOOK_MS = 0.2;
-/** Instead of a stream: a thread goes before all others, or catches up. */
+/** Used in place of a stream ID: the thread has priority over all threads, or is catching up. */
 export const ANY_STREAM = -1;
 const CATCHING_UP = -2;
 
@@ -46,9 +48,9 @@ export class Precedence {
   #contestedMs = 0;
   /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
   #postponed: StreamId | undefined;
-  /** Changes that have waited for a thread that catches up, one after the other. */
+  /** The number of consecutive changes that have waited for a thread that is catching up. */
   #inVain = 0;
-  /** Those that this thread has changed last. */
+  /** The streams that this thread changed last. */
   streams: readonly StreamId[] = [];
 
   constructor(client: LogClient, playback: Pick<Playback, 'position' | 'tryPlayTo'>) {
@@ -56,7 +58,7 @@ export class Precedence {
     this.#playback = playback;
   }
 
-  /** How many positions this thread has to play. */
+  /** The number of positions that this thread has yet to play. */
   get behind(): number {
     return this.#client.tail() - this.#playback.position;
   }
@@ -65,7 +67,7 @@ export class Precedence {
     return this.behind >= BACKLOG;
   }
 
-  /** A transaction of this thread has lost for the nth time, because of a change in `stream`. */
+  /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
   hasLost(conflicts: number, stream: StreamId): void {
     this.#contestedMs = this.#client.context.now() + CONTESTED_MS;
     if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
@@ -75,7 +77,11 @@ export class Precedence {
     this.askToCatchUp();
   }
 
-  /** This thread has played for a while. `before`: how far behind it was. Others may be faster than it. */
+  /**
+   * Reports that this thread has played the log for a while, and asks for priority if it is not catching
+   * up.
+   * @param before How far behind the thread was before playing.
+   */
   hasPlayed(before = Number.POSITIVE_INFINITY): void {
     if (this.#postponed !== undefined) return this.#ask(this.#postponed);
     const isContested = this.#client.context.now() < this.#contestedMs;
@@ -84,7 +90,7 @@ export class Precedence {
     else this.#ask(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
   }
 
-  /** The transaction has succeeded, and its thread goes on for a moment. */
+  /** Reports that the transaction has succeeded. Its thread keeps any priority briefly. */
   hasWon(): void {
     const { incarnation, memory } = this.#client;
     if (this.#hasAsked) memory.views.pass(Right.PRECEDENCE, incarnation, -incarnation);
@@ -95,7 +101,7 @@ export class Precedence {
     this.#ask(CATCHING_UP);
   }
 
-  /** This thread has caught up, or its transaction has failed. */
+  /** Gives up priority, because this thread has caught up or its transaction has failed. */
   end(): void {
     const { incarnation, memory } = this.#client;
     if (this.#hasAsked) memory.views.give(Right.PRECEDENCE, incarnation);
@@ -103,7 +109,7 @@ export class Precedence {
     this.#hasAsked = false;
   }
 
-  /** Whether another thread goes first with what this one does. Usually costs one load. */
+  /** Whether another thread has priority for the streams that this thread changes. Usually costs one load. */
   get mustYield(): boolean {
     const { incarnation, memory } = this.#client;
     const owner = memory.views.owner(Right.PRECEDENCE);
@@ -112,9 +118,12 @@ export class Precedence {
     return stream < 0 || this.streams.includes(stream);
   }
 
-  /** Waits while another thread goes first, and plays what that appends. Ends a turn that takes too long. */
+  /**
+   * Waits while another thread has priority, and plays what it appends. Revokes priority that lasts too
+   * long.
+   */
   *makeWay(): Procedure<void> {
-    // The body of another client of this thread may be the one that goes first.
+    // Do not wait inside a transaction function: another client of this thread may have the priority.
     if (running.length > 0) return;
     const { context, memory } = this.#client;
     const { views } = memory;
@@ -131,7 +140,7 @@ export class Precedence {
       tail = this.#client.tail();
       const isIdle = owner < 0 && tail === last;
       const isLate = now - since >= this.#patience(owner);
-      // One change has waited long enough, and the next one waits again.
+      // This change has waited long enough. The next change waits again.
       if (isLate && this.#isCatchingUp && ++this.#inVain < CATCH_UP_CHANGES_MAX) return;
       if (isIdle || isLate || !this.#lives(owner)) {
         views.give(Right.PRECEDENCE, owner);
@@ -157,7 +166,7 @@ export class Precedence {
     const { incarnation, memory } = this.#client;
     this.#hasAsked = true;
     if (stream !== CATCHING_UP) this.#postponed = undefined;
-    // A thread that only goes on is passed.
+    // Take over from a thread that has already succeeded, or has died.
     memory.views.goFirst(incarnation, stream, (one) => one > 0 && this.#lives(one));
   }
 

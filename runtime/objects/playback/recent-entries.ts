@@ -1,34 +1,34 @@
-/** The entries played last, and what became of their records: usually that is enough to judge a commit. */
+/** A cache of the entries played last, with their verdicts. It is usually enough to judge a commit. */
 import type { Position } from '../records/log.ts';
 import { type BatchRecord, RecordKind } from '../records/record.ts';
 
-/** Indexes of the records of an entry that have no effect. */
+/** The indexes of the records in an entry that have no effect. */
 export type Aborted = ReadonlySet<number>;
 export const NONE_ABORTED: Aborted = new Set();
 
 export interface JudgedEntry {
-  /** Those that were in parts are joined. */
+  /** The records, with large records reassembled. */
   readonly records: readonly BatchRecord[];
   readonly aborted: Aborted;
-  /** See bytesKept(). */
+  /** The memory that the records retain. See bytesKept(). */
   readonly bytes: number;
 }
 
 export const NOTHING: JudgedEntry = { records: [], aborted: NONE_ABORTED, bytes: 0 };
 
-/** Few: each garbage collection copies what is kept of young entries, and commits ask for the latest. */
+/** The cache is small: garbage collections copy young entries, and commits need only the latest entries. */
 const ENTRIES = 256;
 const BYTES_MAX = 32 * 1024;
 const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES;
 
 export class RecentEntries {
-  /** Allocated at the first entry: many passes over the log play none. */
+  /** Allocated with the first entry, because many playbacks never play one. */
   #positions: Float64Array | undefined;
   readonly #entries: (JudgedEntry | undefined)[] = [];
   #bytes = 0;
-  /** Entries below it are gone. */
+  /** Entries below this position have been evicted. */
   #oldest: Position = 0;
-  /** From here up to where the pass is, there is no entry of the objects that it plays. */
+  /** The hosted objects have no entry between this position and the position of the playback. */
   quietFrom: Position = Number.POSITIVE_INFINITY;
 
   get(position: Position): JudgedEntry | undefined {
@@ -36,7 +36,7 @@ export class RecentEntries {
     return this.#positions?.[at] === position ? this.#entries[at] : undefined;
   }
 
-  /** NOTHING: no entry of objects is at `position`. */
+  /** Caches the entry at `position`. Pass NOTHING if the position has no entry of objects. */
   put(position: Position, entry: JudgedEntry): void {
     if (entry !== NOTHING) this.quietFrom = position + 1;
     const at = position % ENTRIES;
@@ -44,7 +44,7 @@ export class RecentEntries {
     this.#positions[at] = position;
     this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
-    // The last one stays at any length: all commits that were under way with it are compared with it.
+    // Retain the last entry at any size: every commit that was in flight with it is compared with it.
     if (this.#bytes > BYTES_MAX && entry.bytes > SHORT_BYTES_MAX) this.#forgetBelow(position);
   }
 
@@ -58,13 +58,13 @@ export class RecentEntries {
   }
 }
 
-/** Of records in a payload of `bytes`: what a record was joined from is not in that. */
+/** Returns the memory that records retain: `bytes` of payload, plus the buffers of reassembled records. */
 export function bytesKept(records: readonly BatchRecord[], bytes: number): number {
   let sum = bytes;
   for (const record of records) {
     if (record.kind === RecordKind.UPDATE && record.from !== undefined) sum += record.bytes.length;
     if (record.kind !== RecordKind.COMMIT || record.from === undefined) continue;
-    // All of them are in the bytes of the whole record.
+    // All updates share the buffer of the reassembled record.
     if (record.updates.length > 0) sum += record.updates[0].bytes.length;
   }
   return sum;

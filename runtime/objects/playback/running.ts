@@ -1,7 +1,7 @@
 import type { LogClient } from '../records/log.ts';
 
 /**
- * Those whose transactions run a body on this thread's stack, the outermost first, whichever log they belong
- * to: one may call another.
+ * The clients whose transaction functions are on this thread's stack, outermost first. They may belong to
+ * different logs, because one transaction function can call another.
  */
 export const running: LogClient[] = [];

@@ -1,4 +1,4 @@
-/** Makes views from the states in a checkpoint. */
+/** Restores views from the states in a checkpoint. */
 import type { Section } from '../base/checkpoint-index.ts';
 import { isInSlices, StateReader } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
@@ -16,8 +16,8 @@ interface Reading {
 }
 
 /**
- * Reads the states of all players before any view changes. Returns a function that restores them, and calls
- * `changing` BEFORE each. Throws ERR_TRIMMED.
+ * Reads the states of all players without changing any view. Returns a function that restores the views,
+ * and calls `changing` BEFORE it restores each view. Throws ERR_TRIMMED.
  */
 export function* readStates(
   reading: Reading,
@@ -33,13 +33,13 @@ export function* readStates(
     for (const [object, player, end] of ends) {
       changing(object);
       end();
-      // Another thread may have changed the object since, in an entry that was passed over.
+      // Another thread may have changed the object in an entry that was skipped.
       player.writer = undefined;
     }
   };
 }
 
-/** Returns a function that restores the state. If it is in slices, most of the work is done before that. */
+/** Reads one state, and returns a function that restores it. For a sliced state, most work is done here. */
 function* read(
   { loader, turns, foreign }: Reading,
   player: Player,

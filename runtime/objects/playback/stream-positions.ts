@@ -1,4 +1,4 @@
-/** Where the log has entries of some streams, for a pass that may be far behind. */
+/** Finds and counts the entries of a set of streams, for a playback that may be far behind. */
 import {
   type LogClient,
   type Position,
@@ -8,14 +8,16 @@ import {
 } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 
-/** If the streams have more entries per position than this, looking at every position is faster. */
+/**
+ * If the streams have more entries per position than this, scanning is faster than following backpointers.
+ */
 const DENSE = 0.3;
-/** So many entries to play are worth a look for a checkpoint that is nearer. */
+/** With this many entries to play, it is worth searching for a closer checkpoint. */
 const MANY = 1024;
-/** So many entries take a thread that has just begun longer than to wait for the others. */
+/** A new thread needs longer to play this many entries than to wait for other threads. */
 const LONG = 256;
 
-/** Writing and reading this much of a checkpoint takes as long as playing an entry. */
+/** Writing and reading this many bytes of a checkpoint takes as long as playing one entry. */
 const BYTES_PER_ENTRY = 64;
 
 /** The positions from `from` up to, but not including, `limit`. */
@@ -24,7 +26,9 @@ interface PositionRange {
   readonly limit: Position;
 }
 
-/** The streams of some objects, and how many have each: one object may follow another in its stream. */
+/**
+ * The streams of a set of objects, with reference counts. A new object may reuse a dropped object's stream.
+ */
 export class ObjectStreams extends Map<StreamId, number> {
   add(stream: StreamId): void {
     this.set(stream, (this.get(stream) ?? 0) + 1);
@@ -37,7 +41,7 @@ export class ObjectStreams extends Map<StreamId, number> {
   }
 }
 
-/** Where `streams` have entries in [from, limit), ascending; undefined: in more than `most` places. */
+/** Returns the positions of `streams` in the range, ascending, or undefined if there are more than `most`. */
 export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
@@ -53,7 +57,7 @@ export function* positionsOf(
   return [...positions].sort((a, b) => a - b);
 }
 
-/** Whether `streams` have more than MANY entries from `from` on, or the log is trimmed there. */
+/** Returns whether `streams` have more than MANY entries from `from` on, or the log is trimmed there. */
 export function* hasMany(
   client: LogClient,
   streams: ObjectStreams,
@@ -72,12 +76,12 @@ export function* hasMany(
   );
 }
 
-/** Whether to read `bytes` of states takes no longer than to play `entries`. */
+/** Whether reading `bytes` of states takes no longer than playing `entries` entries. */
 export function isWorthStates(bytes: number, entries: number): boolean {
   return bytes <= entries * BYTES_PER_ENTRY;
 }
 
-/** Whether `streams` have at least `many` entries in [from, to). */
+/** Whether `streams` have at least `many` entries in the range. */
 export function isLong(
   { memory }: LogClient,
   streams: ObjectStreams,

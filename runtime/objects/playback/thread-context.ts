@@ -1,4 +1,4 @@
-/** The parts of a thread that all its objects work with. Views has them. */
+/** The per-thread components that all objects of a thread share. Views implements this interface. */
 import type { LogClient, MailboxLink, OpenGate, Position, Procedure } from '../records/log.ts';
 import type { Holds } from './holds.ts';
 import type { Playback } from './playback.ts';
@@ -12,7 +12,7 @@ export interface ThreadContext {
   readonly holds: Holds;
   readonly precedence: Precedence;
   readonly run: <T>(procedure: Procedure<T>) => Promise<T>;
-  /** All three play to the tail: play() blocks, and only sync() waits for a cluster. */
+  /** These three play the log to its tail. play() blocks, and only sync() waits for the cluster. */
   readonly play: () => void;
   readonly follow: () => Promise<Position>;
   readonly sync: () => Promise<Position>;

@@ -1,7 +1,9 @@
 import { types } from 'node:util';
 import { abortedError, beginWait, invalid } from '../records/log.ts';
 
-/** See Tango.until. `next` settles when the views may lack changes, and rejects with ERR_ABORTED. */
+/**
+ * Implements Tango.until. `next` resolves when the log may have new entries, and rejects with ERR_ABORTED.
+ */
 export async function untilFound<T>(
   read: () => T | undefined,
   signal: AbortSignal | undefined,
@@ -13,7 +15,7 @@ export async function untilFound<T>(
       if (signal?.aborted) throw abortedError(signal);
       await sync();
       const found = read();
-      // Its promise would count as something found at the first look, whatever became of it.
+      // A promise would count as a result at once, whatever it resolves to.
       if (types.isPromise(found)) {
         found.catch(() => {});
         throw invalid('read', read, 'a function that does not await');
