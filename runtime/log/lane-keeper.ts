@@ -11,6 +11,7 @@ import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
+import { ENTRY_BYTES } from './log-space.ts';
 
 /**
  * Larger payloads do not use the lane, which copies a payload after its position is granted. Readers would
@@ -71,7 +72,9 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    space.add(length, streams.length);
+    // This is LogSpace.add(), inlined: two more calls are measurable while this code is cold.
+    space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
+    if (space.pending >= space.flushBytes) space.flush();
     if (begunMs !== undefined) {
       counters.timed(client.context.now() - begunMs);
       client.onTimedAppend();

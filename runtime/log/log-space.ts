@@ -12,7 +12,7 @@ const FLUSHES_PER_STEP = 8;
 /** Half of the alignment: the average padding of an entry. */
 const PADDING_BYTES = 4;
 /** What an entry without streams takes beside its payload. */
-const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
+export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
 /** Above this share of a unit, free space is counted in chunks: their unused ends begin to matter. */
 const COUNTED_SHARE = 1 / 4;
 

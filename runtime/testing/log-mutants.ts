@@ -155,8 +155,8 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     file: 'shared-memory/sequencer-memory',
     edits: [
       [
-        'position, this.#records, latest',
-        'position, i === 1 ? this.#records.slice() : this.#records, latest',
+        'position, earlier, first, k',
+        'position, earlier: i === 1 ? earlier.slice() : earlier, first, k',
       ],
     ],
     seenBy: seedsFrom(2),

@@ -66,7 +66,7 @@ export class LockHold implements AsyncDisposable {
   release(): Promise<boolean> {
     // Called immediately: what is refused in a body has to fail the body.
     if (this.#lock.isInBody()) return Promise.resolve(this.#lock.releaseSync());
-    const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
+    const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.checkLive());
     // AFTER it is in the log: changes made before, and not yet there, rely on the lock.
     return released.finally(() => this.#session.giveBack());
   }
@@ -76,7 +76,7 @@ export class LockHold implements AsyncDisposable {
     // Whether the transaction will commit is not known yet.
     if (this.#lock.isInBody()) return this.#lock.releaseSync();
     try {
-      return this.#lock.releaseSync() && this.#session.isLive;
+      return this.#lock.releaseSync() && this.#session.checkLive();
     } finally {
       this.#session.giveBack();
     }

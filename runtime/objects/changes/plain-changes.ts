@@ -16,7 +16,7 @@ import { type KeptResults, Settled, type StreamId } from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallLine } from './call-queue.ts';
-import type { Outcome } from './change-queue.ts';
+import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
 import { TurnPromises } from './turn-promises.ts';
@@ -47,6 +47,7 @@ export interface PlainChange {
 
 /** A larger change does not share its promise with other changes. */
 const SHARED_BYTES_MAX = 4096;
+const IGNORED: ChangeCompletion = { done: () => {}, failed: () => {} };
 
 export class PlainChanges {
   /** False if all calls of this thread are known to have taken effect. Most reads check only this flag. */
@@ -108,20 +109,19 @@ export class PlainChanges {
       this.#check(change.participant);
       if (line.first !== undefined) this.settle();
     }
-    const outcome = new Settled<Outcome>();
-    if (this.#seemsNoOp(change)) {
-      line.call(this.#sendUnlessNoOp(change), outcome);
-      if (!outcome.isSettled()) line.settle();
-      return this.#finishSync(outcome, change.kept);
-    }
+    if (this.#seemsNoOp(change)) return this.#changeUnlessNoOpSync(change);
     const bytes = recordBytes(record);
     const term = change.term ?? session.term;
+    // A change without a result is complete as soon as the fast path has accepted it.
+    const asked = asksOutcome ? new Settled<Outcome>() : undefined;
+    const completion = asked ?? IGNORED;
     const isSent =
-      isFast && outbox.trySend({ record, bytes, asksOutcome, completion: outcome, index: 0, term });
-    if (isSent && outcome.isSettled()) {
+      isFast && outbox.trySend({ record, bytes, asksOutcome, completion, index: 0, term });
+    if (isSent && (asked === undefined || asked.isSettled())) {
       if (change.kept !== undefined) gate.runSync(link.awaitKept);
-      return resultOf(outcome.take());
+      return asked && resultOf(asked.take());
     }
+    const outcome = asked ?? new Settled<Outcome>();
     if (!isSent) outbox.submit(record, asksOutcome, outcome, term);
     if (!outcome.isSettled()) link.drive(outcome.isSettled);
     return this.#finishSync(outcome, change.kept);
@@ -162,6 +162,15 @@ export class PlainChanges {
     if (steps === undefined) caller.failed(error);
     else this.#context.line.call(steps, caller);
     return this.#context.link.inTurns(result);
+  }
+
+  /** Runs #sendUnlessNoOp() in the call queue, and blocks until it has ended. */
+  #changeUnlessNoOpSync(change: PlainChange): unknown {
+    const { line } = this.#context;
+    const outcome = new Settled<Outcome>();
+    line.call(this.#sendUnlessNoOp(change), outcome);
+    if (!outcome.isSettled()) line.settle();
+    return this.#finishSync(outcome, change.kept);
   }
 
   /** Ends a blocking change that the fast path did not complete. Returns its result or throws its error. */

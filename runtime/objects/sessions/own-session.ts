@@ -187,7 +187,8 @@ export class SessionHold {
     this.#isGone = isGone;
   }
 
-  get isLive(): boolean {
+  /** Returns whether the session is still live. If it has just ended, this call processes the loss. */
+  checkLive(): boolean {
     return this.#own.isLive(this.session);
   }
 
@@ -201,7 +202,7 @@ export class SessionHold {
     this.#controller ??= new AbortController();
     this.#context ??= new AsyncResource('LockHold.signal');
     // Checked each time: during a long computation nothing else had a chance to.
-    if (!this.#isGivenBack && !this.isLive) this.lost();
+    if (!this.#isGivenBack && !this.checkLive()) this.lost();
     else if (!this.#isGivenBack && !isAsked) this.#own.signalled.add(this);
     return this.#controller.signal;
   }
@@ -210,7 +211,7 @@ export class SessionHold {
   giveBack(): void {
     if (this.#isGivenBack) return;
     // It was lost before that: a signal that is asked for later has to say so.
-    if (!this.isLive) void this.signal;
+    if (!this.checkLive()) void this.signal;
     this.#isGivenBack = true;
     this.#own.givenBack(this);
   }
