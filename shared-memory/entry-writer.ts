@@ -16,7 +16,7 @@ import {
   WRITER_SEQUENCE_LOW_WORD,
   WRITER_THREAD_WORD,
 } from './entry-layout.ts';
-import { highWord, lowWord, WORD_BYTES } from './words.ts';
+import { TWO_TO_32, WORD_BYTES } from './words.ts';
 
 /** Below this, copying word by word beats TypedArray.set with its 50 ns of preparation. */
 export const SMALL_BYTES_MAX = 128;
@@ -57,11 +57,12 @@ export function stageHeader(
 ): void {
   const base = offset / WORD_BYTES;
   const { position, writerSequence } = header;
-  words[base + POSITION_LOW_WORD] = lowWord(position);
-  words[base + POSITION_HIGH_WORD] = highWord(position);
+  // A store into an Int32Array truncates the value to its low word.
+  words[base + POSITION_LOW_WORD] = position;
+  words[base + POSITION_HIGH_WORD] = position / TWO_TO_32;
   words[base + WRITER_THREAD_WORD] = header.writerThread;
-  words[base + WRITER_SEQUENCE_LOW_WORD] = lowWord(writerSequence);
-  words[base + WRITER_SEQUENCE_HIGH_WORD] = highWord(writerSequence);
+  words[base + WRITER_SEQUENCE_LOW_WORD] = writerSequence;
+  words[base + WRITER_SEQUENCE_HIGH_WORD] = writerSequence / TWO_TO_32;
   words[base + PAYLOAD_BYTES_WORD] = header.payloadBytes;
   words[base + STREAM_COUNT_WORD] = header.streamCount | (header.kind << ENTRY_KIND_SHIFT);
   words[base + TOKEN_EPOCH_WORD] = header.epoch;

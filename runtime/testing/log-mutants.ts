@@ -155,8 +155,8 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     file: 'shared-memory/sequencer-memory',
     edits: [
       [
-        'position, earlier, first, k',
-        'position, earlier: i === 1 ? earlier.slice() : earlier, first, k',
+        'const first = (record',
+        'const earlier = i === 1 ? this.#records.slice() : this.#records, first = (record',
       ],
     ],
     seenBy: seedsFrom(2),

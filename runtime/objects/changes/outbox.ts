@@ -169,6 +169,8 @@ export class Outbox {
     const position = isPlayable ? fastPath.append(batch, entry.number, onlyAt) : DECLINED;
     if (position === DECLINED) {
       this.#end(entry);
+      // Nothing was appended, so the next entry can have this number.
+      this.#lastNumber--;
       return false;
     }
     this.#appended(entry, position);

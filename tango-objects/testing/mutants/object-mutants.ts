@@ -66,7 +66,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'what a read has told of an entry of its own is forgotten',
     file: OUTBOX,
-    edits: [['entry.outcomes ?? played', 'played']],
+    edits: [['if (batch.asksOutcome)', 'if (false)']],
     seenBy: [COMMITS, 'is not played again'],
   },
   {
