@@ -128,7 +128,7 @@ export class SequencerSteps {
   #next({ extra, extraCount }: Message, reply: Message): void {
     const memory = this.#memory;
     // The tail advances BEFORE the reply is sent, so a tail read after the append returns is above it.
-    const position = memory.grantNext(extra, extraCount, reply.extra, 0);
+    const position = memory.grantNext(extra, extraCount, reply.extra);
     if (position < 0) {
       reply.outcome = TOO_MANY_STREAMS;
       return;
@@ -149,7 +149,7 @@ export class SequencerSteps {
     }
     if (record < 0) earlier[0] = memory.firstEarlier();
     reply.position = memory.tail();
-    linkIntoStream(reply.extra, 0, request.extra[0], reply.position, earlier);
+    linkIntoStream(reply.extra, 0, { stream: request.extra[0], position: reply.position, earlier });
     reply.extraCount = memory.headerWords;
   }
 }

@@ -26,15 +26,8 @@ export const STREAM_MASK = 0x7fff_ffff;
  * The `k` elements of `earlier` from index `first` hold the stream's previous positions, latest first (-1
  * if absent). They are updated in place, so that `position` becomes the latest.
  */
-export function linkIntoStream(
-  words: Int32Array,
-  at: number,
-  stream: number,
-  position: number,
-  earlier: Float64Array,
-  first = 0,
-  k = earlier.length,
-): void {
+export function linkIntoStream(words: Int32Array, at: number, link: StreamLink): void {
+  const { stream, position, earlier, first = 0, k = earlier.length } = link;
   words[at] = stream;
   for (let i = first, word = at, later = position; i < first + k; i += 2) {
     const near = earlier[i];
@@ -54,6 +47,16 @@ export function linkIntoStream(
     words[at + 2 * i - 1] = (earlier[first + i] + 1) | 0;
     words[at + 2 * i] = highWord(earlier[first + i] + 1);
   }
+}
+
+/** The arguments of linkIntoStream(). */
+interface StreamLink {
+  readonly stream: number;
+  readonly position: number;
+  /** Holds the stream's latest `k` positions, starting at index `first`. */
+  readonly earlier: Float64Array;
+  readonly first?: number;
+  readonly k?: number;
 }
 
 export function streamOfHeader(words: Int32Array, at: number): number {

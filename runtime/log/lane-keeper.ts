@@ -1,6 +1,6 @@
 /**
- * Keeps a thread's Lane open: makes one for each projection, and looks at everything that may stand against
- * it. Rare conditions belong here, not into Lane.append.
+ * Manages a thread's Lane: creates a lane for each projection, and checks the conditions that prevent
+ * appends before opening it. Checks for rare conditions belong here rather than in Lane.append.
  */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -8,12 +8,15 @@ import { NO_SEQUENCER, type ProjectionMap } from '../../actors/projection.ts';
 import type { LogCapacity } from '../../actors/sequencer.ts';
 import { APPENDED_BYTES, APPENDS, APPENDS_PER_TIMED } from '../../actors/thread-counters.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
+import { type AppendGuard, DECLINED, Lane, type PlacedEntry } from '../../shared-memory/lane.ts';
 import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
 
-/** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
+/**
+ * Larger payloads do not use the lane, which copies a payload after its position is granted. Readers would
+ * wait for the copy, and might fill the position first.
+ */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
 export class LaneKeeper {
@@ -26,13 +29,12 @@ export class LaneKeeper {
     this.#capacity = capacity;
   }
 
-  /** As Lane.append, in a flight of its own. */
+  /** Calls Lane.append in a new flight, reopening the lane if necessary, and counts the append. */
   append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
     kind: EntryKind,
-    seen?: number,
-    only?: number,
+    guard?: AppendGuard,
   ): number {
     const { length } = payload;
     if (length > PAYLOAD_BYTES_MAX) return DECLINED;
@@ -40,16 +42,18 @@ export class LaneKeeper {
     const { counters, flight, space } = client;
     const sequence = client.sequence + 1;
     const begunMs = sequence % APPENDS_PER_TIMED === 0 ? client.context.now() : undefined;
+    const entry = { payload, streams, kind, sequence };
     let position = DECLINED;
     flight.enter();
     try {
-      position = this.#lane?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
+      position = this.#lane?.append(entry, guard) ?? DECLINED;
       if (position === DECLINED) {
-        if (only !== undefined && !client.memory.sequencer.isTail(only)) return DECLINED;
-        position = this.#look()?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
+        const onlyAt = guard?.onlyAt;
+        if (onlyAt !== undefined && !client.memory.sequencer.isTail(onlyAt)) return DECLINED;
+        position = this.#reopen()?.append(entry, guard) ?? DECLINED;
       }
     } catch (error) {
-      // The caller's stack may be full. The entry may be in the log: no other one gets its number.
+      // After a stack overflow the entry may be in the log, so its sequence number must not be reused.
       client.sequence = sequence;
       throw error;
     } finally {
@@ -68,7 +72,7 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    // LogSpace.add(), inlined: two more calls would be noticeable while this code is cold.
+    // This is LogSpace.add(), inlined: two more calls are measurable while this code is cold.
     space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
     if (space.pending >= space.flushBytes) space.flush();
     if (begunMs !== undefined) {
@@ -78,25 +82,25 @@ export class LaneKeeper {
     return position;
   }
 
-  /** As Lane.place, in a flight of its own. */
+  /** Calls Lane.place in a new flight, reopening the lane if necessary. */
   place(position: number, entry: PlacedEntry, headers: Int32Array): boolean {
     const { flight } = this.#client;
     flight.enter();
     try {
       const isPlaced = this.#lane?.place(position, entry, headers) ?? false;
-      return isPlaced || (this.#look()?.place(position, entry, headers) ?? false);
+      return isPlaced || (this.#reopen()?.place(position, entry, headers) ?? false);
     } finally {
       flight.leave();
     }
   }
 
-  /** The lane, if nothing stands against it now. */
-  #look(): Lane | undefined {
+  /** Checks all conditions and opens the lane. Returns undefined if something prevents appends. */
+  #reopen(): Lane | undefined {
     const client = this.#client;
     const { memory } = client;
     const { sequencer, threads } = memory;
-    // BEFORE everything else: what comes later raises another notice.
-    const seen = threads.notices();
+    // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
+    const notices = threads.notices();
     this.#lane?.close();
     if (!client.isCurrent) client.refreshProjection();
     const { map } = client;
@@ -109,7 +113,7 @@ export class LaneKeeper {
       }
     }
     const lane = this.#lane?.range.epoch === map.epoch ? this.#lane : this.#newLane(map);
-    lane.open(seen, Math.min(this.#capacity.limit(), sequencer.grantLimit()));
+    lane.open(notices, Math.min(this.#capacity.limit(), sequencer.grantLimit()));
     this.#lane = lane;
     return lane;
   }

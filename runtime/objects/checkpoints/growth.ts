@@ -1,4 +1,4 @@
-/** How much changes would add to the data, estimated before they are appended. */
+/** Estimates how much data changes would add, before they are appended. */
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { ALWAYS_ALLOWED, type EarlierRemovals, FREES_UNKNOWN } from '../base/state-growth.ts';
 import {
@@ -10,20 +10,23 @@ import {
   type Update,
 } from '../records/record.ts';
 
-/** If encoding a state after each change would exceed this, the changes share one estimate. */
+/** If encoding the state after each change would exceed this many bytes, the changes share one estimate. */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Growth {
-  /** Negative if the change frees data, or must go through for another reason. */
+  /** The added bytes. Negative if the change frees data, or must be accepted for another reason. */
   bytes: number;
-  /** Whether it also frees an unknown amount, which `bytes` leaves out. */
+  /** Whether the change also frees an unknown amount, which `bytes` does not include. */
   hasBulkRemoval: boolean;
 }
 
-/** For each change, its updates of one object. */
+/** The updates that each change makes to one object. */
 type Trial = Map<Growth, Update[]>;
 
-/** Built-in objects estimate their own operations. For other classes, the changes are applied and undone. */
+/**
+ * Returns the growth of each record. Built-in objects estimate their own operations. For other classes, the
+ * changes are applied, measured and rolled back.
+ */
 export function growthsOf(
   records: readonly ObjectRecord[],
   find: (object: ObjectId) => ObjectPlayer | undefined,
@@ -74,7 +77,7 @@ function estimate(
   return Math.min(own, ALWAYS_ALLOWED);
 }
 
-/** Adds to each growth what its updates add. Updates that the object cannot apply count with their length. */
+/** Measures the updates and adds the results to their growths. If that throws, counts their encoded sizes. */
 function tryOut(player: ObjectPlayer, trial: Trial): void {
   let added: number[];
   try {

@@ -1,4 +1,6 @@
-/** Estimates what the next checkpoint would cost, and how much of the log it would replace for that. */
+/**
+ * Estimates the size of the next checkpoint (its cost), and how much of the log it would replace (garbage).
+ */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
@@ -6,14 +8,18 @@ import { lowestIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
-import type { CheckpointWorld } from './state-encoder.ts';
+import type { CheckpointContext } from './state-encoder.ts';
+
+/** A checkpoint needs at least this much garbage: the smaller of a size and a share of the capacity. */
+const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
+const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */
 interface Last {
   readonly limit: Position;
-  /** The lowest position that it needs. */
+  /** The lowest position that the checkpoint needs. */
   readonly start: Position;
-  /** Its bytes in the log, and the part of them that relocated values take. */
+  /** The checkpoint's size in the log, and how much of that is relocated values. */
   readonly cost: number;
   readonly relocated: number;
   readonly dataBytes: number;
@@ -22,25 +28,27 @@ interface Last {
 const NONE: Last = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
 
 export class LogGarbage {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   #last = NONE;
-  /** The size of each state in the last checkpoint, and the number of elements that its view had since. */
+  /**
+   * The size of each state in the last checkpoint, and the element count of each view then or when opened.
+   */
   #sizes = new Map<ObjectId, number>();
   readonly #counts = new Map<ObjectId, number>();
-  /** The share of the last checkpoint's data that seems to be left. */
+  /** The estimated share of the last checkpoint's data that has not been deleted. */
   #remaining = 1;
 
-  constructor(world: CheckpointWorld) {
-    this.#world = world;
+  constructor(context: CheckpointContext) {
+    this.#context = context;
   }
 
   checkpointed({ sections, limit, relocated }: CheckpointIndex): void {
     const lowest = lowestIn(sections);
-    // A checkpoint that has left values where they were replaces little more than the one before it.
+    // Ignore a checkpoint that did not relocate its values: it replaces little more than the previous one.
     if (lowest < Number.POSITIVE_INFINITY && relocated === undefined) return;
     this.#sizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     const cost =
-      new RecordAppender(this.#world.client).footprintOf(this.#sizes.values()) + (relocated ?? 0);
+      new RecordAppender(this.#context.client).footprintOf(this.#sizes.values()) + (relocated ?? 0);
     const dataBytes = dataBytesOf(this.#sizes.values(), relocated);
     this.#last = {
       limit,
@@ -51,7 +59,7 @@ export class LogGarbage {
     };
     this.#remaining = 1;
     this.#counts.clear();
-    for (const [object, player] of this.#world.playback.players) this.opened(object, player);
+    for (const [object, player] of this.#context.playback.players) this.opened(object, player);
   }
 
   opened(object: ObjectId, player: Player): void {
@@ -59,9 +67,9 @@ export class LogGarbage {
     if (count) this.#counts.set(object, count);
   }
 
-  /** Compares the number of elements in each view with that at the last checkpoint. Takes O(objects). */
+  /** Estimates deletions by comparing each view's element count with the saved count. Takes O(objects). */
   checkForRemovals(): void {
-    const { directory, playback } = this.#world;
+    const { directory, playback } = this.#context;
     let [before, now] = [0, 0];
     for (const [object, bytes] of this.#sizes) {
       const [player, count] = [playback.players.get(object), this.#counts.get(object)];
@@ -75,26 +83,31 @@ export class LogGarbage {
 
   /** The lowest position that the current state depends on. */
   get start(): Position {
-    return Math.max(this.#last.start, this.#world.client.memory.sequencer.trimMark());
+    return Math.max(this.#last.start, this.#context.client.memory.sequencer.trimMark());
   }
 
-  /** What the last checkpoint took, less what has been deleted since. */
+  /** Returns the size of the last checkpoint, less what has been deleted since. */
   cost(): number {
     return Math.min(this.#last.cost * this.#remaining, this.costMax());
   }
 
-  /** The most that the next checkpoint is likely to take: everything since the last one may be new data. */
+  /** Returns a likely upper bound for the next checkpoint: everything since the last one may be new data. */
   costMax(): number {
-    const { memory, space } = this.#world.client;
+    const { memory, space } = this.#context.client;
     const { cost, dataBytes } = this.#last;
     const { bytes, untrackedBytes } = memory.usage.data();
     const estimate = (bytes + untrackedBytes) * (dataBytes > 0 ? Math.max(1, cost / dataBytes) : 1);
     return Math.min(estimate, Math.max(cost, space.used(this.start)));
   }
 
-  /** The bytes below `end` that a checkpoint would replace, beyond its own cost. */
+  /** Returns the least amount of garbage that justifies a checkpoint. */
+  bytesMin(): number {
+    return Math.min(GARBAGE_BYTES_MIN, GARBAGE_SHARE_MIN * this.#context.client.space.capacity());
+  }
+
+  /** Returns the bytes below `end` that a checkpoint would replace, less its own cost. */
   bytes(end: Position = Number.POSITIVE_INFINITY): number {
-    const { memory, space } = this.#world.client;
+    const { memory, space } = this.#context.client;
     const from = Math.max(this.#last.limit, memory.sequencer.trimMark());
     if (end <= from) return 0;
     const above = Number.isFinite(end) ? space.used(end) : 0;

@@ -1,12 +1,13 @@
 /**
- * States that threads give to the one that writes a checkpoint. Each thread has the views of what it changes,
- * so the checkpointing thread need not play those changes itself.
+ * Lets other threads contribute states to a checkpoint. Each thread has views of the objects that it
+ * changes, so the checkpointing thread need not play those changes itself.
  *
  *   checkpointer   list of objects ──▶ mark ──▶ own states …… offers ──▶ record
  *   another thread                      └──▶ views frozen at the mark ──▶ parts ──▶ list of sections
  *
- * An object's state comes from the thread that has changed it last, so it is in the log once. All of it is
- * advice: a thread that gives no answer is not waited for, and parts that no record names mean nothing.
+ * An object's state comes from the thread that changed it last, so the state is appended only once. This is
+ * only an optimization: the checkpointer does not wait long for an answer, and parts that no record lists
+ * have no effect.
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { NO_STATES, Right, STATES_COMING } from '../../../shared-memory/view-table.ts';
@@ -16,34 +17,34 @@ import { type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { RecordAppender } from './record-appender.ts';
-import { type CheckpointWorld, StateEncoder } from './state-encoder.ts';
+import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
-/** States of more objects are not asked for: a list of them has to fit in an entry. */
+/** The most objects whose states can be requested, because their list has to fit in an entry. */
 const WANTED_MAX = 1000;
-/** How long a thread has to say that it gives something, and to give it. */
+/** How long a thread has to announce an offer, and how long it has to deliver the states. */
 const ANSWER_MS_MAX = 10;
 const COMING_MS_MAX = 1000;
 const WAIT_PAUSE_MS = 0.5;
 const WHAT = 'a list for a checkpoint';
 
 export class StateOffers {
-  readonly #world: CheckpointWorld;
+  readonly #context: CheckpointContext;
   readonly #appender: RecordAppender;
   readonly #encoder: StateEncoder;
-  /** Whether this thread is encoding states for another one. Set here only. */
+  /** Whether this thread is encoding states for another thread. Read-only outside this class. */
   isOffering = false;
   #asked = 0;
 
-  constructor(world: CheckpointWorld, appender: RecordAppender) {
-    this.#world = world;
+  constructor(context: CheckpointContext, appender: RecordAppender) {
+    this.#context = context;
     this.#appender = appender;
-    this.#encoder = new StateEncoder(world);
+    this.#encoder = new StateEncoder(context);
   }
 
-  /** BEFORE the mark. Asks for nothing if there are too many objects, or the memory or disk is half full. */
+  /** Requests states, BEFORE the mark. Requests none if there are too many or the space is half used. */
   *ask(objects: readonly ObjectId[]): Procedure<void> {
-    const { views } = this.#world.client.memory;
-    const { space } = this.#world.client;
+    const { views } = this.#context.client.memory;
+    const { space } = this.#context.client;
     const isSpacious = space.free() >= space.used();
     const isAsking = isSpacious && objects.length > 0 && objects.length <= WANTED_MAX;
     const list = isAsking ? yield* this.#appender.parts([encodeValue(objects, WHAT)]) : [];
@@ -52,14 +53,14 @@ export class StateOffers {
     this.#asked = isAsked ? objects.length : 0;
   }
 
-  /** AFTER the mark: what other threads offer of it. */
+  /** Collects the states that other threads offer for the mark. Call it AFTER appending the mark. */
   *collect(mark: Position): Procedure<Map<ObjectId, Section>> {
-    const { memory, context } = this.#world.client;
+    const { memory, context } = this.#context.client;
     const begin = context.now();
     const found = new Map<ObjectId, Section>();
     const left = new Set<number>();
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
-      if (thread !== this.#world.link.thread) left.add(thread);
+      if (thread !== this.#context.link.thread) left.add(thread);
     }
     for (;;) {
       let isComing = false;
@@ -77,17 +78,17 @@ export class StateOffers {
     }
   }
 
-  /** This thread's playback is at the mark of another one: it freezes what that one asks for. */
+  /** Called when playback reaches another thread's mark. Freezes and offers the views that it requested. */
   marked(mark: Position, writer: number): void {
-    const { views } = this.#world.client.memory;
-    // A checkpoint that has ended needs no states any more.
+    const { views } = this.#context.client.memory;
+    // A checkpoint that has already ended needs no states.
     const isWanted = views.owner(Right.CHECKPOINT) === writer && !this.isOffering;
     const players = new Map<ObjectId, Player>();
     for (const object of this.#listAt<ObjectId>(isWanted ? views.wanted() : -1)) {
       const player = this.#encoder.hosted(object);
-      if (player?.writer === this.#world.client.incarnation) players.set(object, player);
+      if (player?.writer === this.#context.client.incarnation) players.set(object, player);
     }
-    views.offer(this.#world.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
+    views.offer(this.#context.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
@@ -95,29 +96,31 @@ export class StateOffers {
     const ended = (): void => {
       this.#encoder.clear();
       this.isOffering = false;
-      // If it has failed, the other thread need not wait.
-      if (views.offerOf(this.#world.link.thread, mark) === STATES_COMING) {
-        views.offer(this.#world.link.thread, mark, NO_STATES);
+      // If the offer has failed, withdraw it so that the other thread stops waiting.
+      if (views.offerOf(this.#context.link.thread, mark) === STATES_COMING) {
+        views.offer(this.#context.link.thread, mark, NO_STATES);
       }
     };
-    this.#world.client.run(this.#offer(mark), { done: ended, failed: ended });
+    this.#context.client.run(this.#offer(mark), { done: ended, failed: ended });
   }
 
   *#offer(mark: Position): Procedure<void> {
-    // Not within the playback that has met the mark.
+    // Leave the playback that reached the mark before doing any work.
     yield* pause(0);
     yield* this.#encoder.encode();
     const sections = yield* this.#appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, WHAT)]);
     if (list.length === 1)
-      this.#world.client.memory.views.offer(this.#world.link.thread, mark, list[0]);
+      this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);
   }
 
-  /** Empty if `position` is below 0, or the list is trimmed or was never there. */
+  /**
+   * Reads the list at `position`. Returns an empty list if the position is negative, trimmed or unreadable.
+   */
   #listAt<T>(position: Position): readonly T[] {
     if (position < 0) return [];
     try {
-      const batch = this.#world.playback.loader.tryLoad(position);
+      const batch = this.#context.playback.loader.tryLoad(position);
       const record = typeof batch === 'object' ? batch.records[0] : undefined;
       return record?.kind === RecordKind.PART ? (decodeValue(record.bytes) as T[]) : [];
     } catch {

@@ -44,7 +44,7 @@ function allocate(): SharedArrayBuffer {
 
 /** Grants one position, and links it into the stream. */
 function step(memory: SequencerMemory): number {
-  return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords), 0);
+  return memory.grantNext([STREAM], 1, new Int32Array(memory.headerWords));
 }
 
 /** Returns a grant that locks with `enter`. The grant returns -1 if another thread holds the lock. */
