@@ -16,6 +16,7 @@ import { MapAccess } from './map-access.ts';
 import { checkSortedMap, type GivenSortedMap } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
 
+/** The options of {@link TangoLevel}: the options of abstract-level, and `stale`. */
 export type TangoLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & StoreOptions;
 
 type Given = GivenSortedMap<string, Buffer>;
@@ -26,11 +27,11 @@ type Operation =
   | { readonly type: 'del'; readonly key: Buffer };
 
 interface WriteOptions {
-  /** As in classic-level: the write waits for the disk, whatever the durability of the map. */
+  /** If true, the write waits for the disk regardless of the map's durability, as in classic-level. */
   readonly sync?: boolean;
 }
 
-/** Version 1 calls the private methods with callbacks. */
+/** False for abstract-level 1, whose private methods use callbacks. */
 const IS_SUPPORTED = types.isAsyncFunction(Reflect.get(AbstractLevel.prototype, '_put'));
 
 const MANIFEST = {
@@ -43,16 +44,29 @@ const MANIFEST = {
   errorIfExists: false,
 };
 
+/**
+ * A Level database that all threads can have open at once. In the underlying sorted map, a value is a
+ * `Buffer` and a key is a string with one character per byte (`latin1`). See docs/guides/adapters.md.
+ */
 export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K, V> {
   readonly #given: Given | Promise<Given>;
   readonly #stale: boolean;
-  /** Set by _open(), before which abstract-level defers all calls. */
+  /** Set by _open(). abstract-level defers all calls until then. */
   #access!: LevelAccess;
 
   /**
-   * Throws ERR_INVALID_ARGUMENT if `map` is neither a sorted map nor a promise, and ERR_UNSUPPORTED with
-   * abstract-level 1. If a promise yields no sorted map, the database fails to open. Closing the database
-   * leaves the log open.
+   * Creates a Level database that is stored in a sorted map. Closing the database leaves the log open.
+   *
+   * `db.supports.permanence` is true if the log is on disk or in etcd. `db.supports.implicitSnapshots` is
+   * true unless the log is in etcd and `stale` is off. If you pass a promise of the map, both flags are
+   * always true, because the manifest is fixed before the log is known.
+   *
+   * @param map A sorted map, or a promise of one. If the promise yields anything else, opening fails.
+   * @param options The options of abstract-level, and `stale`. `createIfMissing` and `errorIfExists` have
+   *   no effect, because the map already exists.
+   * @throws `ERR_INVALID_ARGUMENT` if `map` is neither a sorted map nor a promise, or `stale` is not a
+   *   boolean.
+   * @throws `ERR_UNSUPPORTED` if abstract-level 1 is installed.
    */
   constructor(map: Given | Promise<Given>, options?: TangoLevelOptions<K, V>) {
     // All checks come BEFORE super(), which schedules the opening.
@@ -157,7 +171,7 @@ function accessTo(map: Given, stale: boolean): LevelAccess {
   return new MapAccess(checkSortedMap<string, Buffer>(map), stale);
 }
 
-/** The part of the manifest that depends on where the log lives. */
+/** Returns the part of the manifest that depends on where the log is stored. */
 function capabilitiesOf({ needsSync, isClustered, binding }: LevelAccess): object {
   // The manifest may claim implicit snapshots only if they are taken synchronously.
   const implicitSnapshots = !needsSync;

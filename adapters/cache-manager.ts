@@ -6,22 +6,36 @@ import { type CacheMap, CacheStore, outsideKeyv } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
+/** The options of {@link createKeyv}: the options of Keyv, such as `namespace`, and `stale`. */
 export type KeyvOptions = Omit<Keyv['opts'], 'store'> & StoreOptions;
 
-/** cache-manager is loaded only on demand, so that store() also serves programs that have keyv alone. */
+/** Loads cache-manager on demand, so that store() also works in programs that have only keyv. */
 const require = createRequire(import.meta.url);
 
-/** The `store` of one Keyv 4 or 5. Throws ERR_INVALID_ARGUMENT for a wrong map or bad options. */
+/**
+ * Creates the `store` for one Keyv of version 4 or 5. It does not need cache-manager. For cache-manager's
+ * `stores`, use {@link createKeyv}.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or an option is invalid.
+ */
 export function store(map: CacheMap, options: StoreOptions | undefined): TangoCacheStore;
-/** The `store` of one Keyv 4 or 5. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map. */
+/**
+ * Creates the `store` for one Keyv of version 4 or 5, with the default options.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map.
+ */
 export function store(map: CacheMap): TangoCacheStore;
 export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
   return new TangoCacheStore(map, options);
 }
 
 /**
- * One of the `stores` of createCache: store(map) in the Keyv that cache-manager itself uses, whichever
- * version the program has installed. Errors as store(); ERR_UNSUPPORTED with cache-manager 5 or older.
+ * Creates a Keyv for the `stores` option of cache-manager's `createCache`, backed by a sorted map. It uses
+ * cache-manager's own copy of keyv, whichever version the program has installed. Caches with different
+ * namespaces can share a map. See docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or `stale` is not a boolean.
+ * @throws `ERR_UNSUPPORTED` if cache-manager 5 or older is installed.
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   const { stale, ...keyvOptions } = { ...options };
@@ -31,9 +45,18 @@ export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: own });
 }
 
-/** Keyv makes setMany and deleteMany of single calls, which share an entry of the log. */
+/**
+ * A storage adapter for Keyv 4 and 5. Keyv implements `setMany` and `deleteMany` with single calls, which
+ * share a log entry.
+ */
 class TangoCacheStore extends CacheStore {
-  /** Fails with ERR_UNSUPPORTED outside a Keyv, where cache-manager's wrap() would never find a value. */
+  /**
+   * Stores a value and resolves to true.
+   *
+   * @param ttlMs The entry's lifetime in milliseconds. If it is 0 or omitted, the entry does not expire.
+   * @throws `ERR_UNSUPPORTED` if the store is used without a Keyv, where cache-manager's `wrap()` would
+   *   never find a value.
+   */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
     if (this.hasNamespace) return this.keep(key, value, ttlMs || undefined);
     // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.

@@ -1,4 +1,4 @@
-/** What the stores for all versions of keyv have in common. A namespace is a range of a sorted map. */
+/** The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map. */
 import { EventEmitter } from 'node:events';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { MapAccess } from './map-access.ts';
@@ -11,7 +11,7 @@ export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 /** cache-manager 5 calls these methods on its store. Later versions need a Keyv instead. */
 const CACHE_MANAGER_5_METHODS = ['del', 'reset', 'mget', 'mset', 'mdel', 'keys', 'ttl'];
 
-/** Keyv wants an emitter. Nothing is emitted: a call that fails rejects, and Keyv reports that. */
+/** Keyv requires an EventEmitter. The store emits nothing: a failed call rejects, and Keyv reports that. */
 export abstract class CacheStore extends EventEmitter {
   static {
     const value = (): Promise<never> => Promise.reject(outsideKeyv());
@@ -25,14 +25,14 @@ export abstract class CacheStore extends EventEmitter {
   }
 
   readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
-  /** Keyv 4 and 5 iterate only over stores that name a database from their lists. */
+  /** Keyv 4 and 5 iterate only over stores whose dialect they know. */
   readonly #opts = { dialect: 'sqlite', url: '' };
   #namespace: string | undefined;
-  /** The value that the last assignment replaced, until `opts` is read or the current task ends. */
+  /** The previous namespace. It is remembered until `opts` is read or the current task ends. */
   #replaced: { readonly namespace: string | undefined } | undefined;
   /**
-   * Empty unless instances of Keyv 4 or 5 with different namespaces share this store. These versions start
-   * each key with its namespace, which tells the store where the key belongs.
+   * The namespaces of the Keyv 4 or 5 instances that share this store, or empty if they do not differ.
+   * These versions prefix each key with its namespace, which identifies the range that the key belongs to.
    */
   #sharedBy: readonly string[] = [];
   /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
@@ -40,13 +40,14 @@ export abstract class CacheStore extends EventEmitter {
   /** How many instances of Keyv 4 or 5 use this store. */
   protected olderKeyvs = 0;
 
-  /** Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map, or for bad options. */
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map or an option is invalid. */
   constructor(map: CacheMap, options: StoreOptions | undefined) {
     super();
     const { stale } = checkOptions(ignoreIndex(options), ['stale']);
     this.#access = new MapAccess(checkSortedMap<CacheKey, unknown>(map), stale);
   }
 
+  /** The namespace that this store reads and writes. Keyv assigns it. */
   get namespace(): string | undefined {
     return this.#namespace;
   }
@@ -61,13 +62,16 @@ export abstract class CacheStore extends EventEmitter {
     this.hasNamespace = true;
   }
 
-  /** The constructors of Keyv 4 and 5 assign `namespace` and then read this, which identifies them. */
+  /**
+   * The connection settings that Keyv 4 and 5 expect. Their constructors assign `namespace` and then read
+   * this property, which is how the store detects these versions.
+   */
   get opts(): { dialect: string; url: string } {
     const replaced = this.#replaced;
     this.#replaced = undefined;
     const others = this.keyvs();
     const hasKeyv6 = others > this.olderKeyvs;
-    // Without a further listener, the assignment came from a Keyv 6 and this read from the program.
+    // If no error listener was added, a Keyv 6 made the assignment and the application is reading `opts`.
     if (replaced === undefined || (hasKeyv6 && this.listenerCount('error') <= others))
       return this.#opts;
     const namespaces = [...new Set([...this.#sharedBy, replaced.namespace, this.#namespace])];
@@ -81,36 +85,46 @@ export abstract class CacheStore extends EventEmitter {
     return this.#opts;
   }
 
+  /** Resolves to the value of a key, or undefined if it is absent or has expired. */
   async get<Value>(key: string): Promise<Value | undefined> {
     const own = this.#keyOf(key);
     return this.#access.read(() => this.#access.map.get(own) as Value | undefined);
   }
 
+  /** Resolves to the values of several keys, read from one snapshot. */
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
     const own = keys.map((key) => this.#keyOf(key));
     return this.#access.read(() => this.#access.map.getMany(own) as (Value | undefined)[]);
   }
 
+  /** Resolves to true if the key is present. */
   async has(key: string): Promise<boolean> {
     const own = this.#keyOf(key);
     return this.#access.read(() => this.#access.map.has(own));
   }
 
+  /** Resolves to whether each of the keys is present. */
   async hasMany(keys: string[]): Promise<boolean[]> {
     const own = keys.map((key) => this.#keyOf(key));
     return this.#access.read(() => own.map((key) => this.#access.map.has(key)));
   }
 
+  /** Deletes a key. Resolves to true if it was present. */
   async delete(key: string): Promise<boolean> {
     return this.#access.track(this.#access.map.delete(this.#keyOf(key)));
   }
 
+  /**
+   * Deletes all keys of the namespace. Rejects with `ERR_UNSUPPORTED` if Keyv instances with different
+   * namespaces share the store.
+   */
   async clear(): Promise<void> {
-    // Keyv does not say which namespace is meant.
+    // Keyv does not pass the namespace to clear.
     if (this.#sharedBy.length > 0) throw sharedStore();
     await this.#access.track(this.#access.map.clear(this.#range()));
   }
 
+  /** Yields the keys and values of the namespace from one snapshot. */
   async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
     const access = this.#access;
     const range = this.#range();
@@ -120,15 +134,18 @@ export abstract class CacheStore extends EventEmitter {
     }
   }
 
-  /** The log belongs to the program, and stays open. */
+  /** Does nothing. The log belongs to the application and stays open. */
   async disconnect(): Promise<void> {}
 
-  /** How many Keyv instances use this store. */
+  /** Returns the number of Keyv instances that use this store. */
   protected keyvs(): number {
     return this.olderKeyvs;
   }
 
-  /** `leftMs` undefined: for ever. A value that has already expired still replaces the one before. */
+  /**
+   * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. A value that has
+   * already expired deletes the previous value.
+   */
   protected async keep(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
     if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
     else {
@@ -150,14 +167,14 @@ export abstract class CacheStore extends EventEmitter {
   }
 }
 
-/** Whether each key that starts with one of these namespaces starts with no other. */
+/** Returns true if no key can start with more than one of these namespaces. */
 function areUnambiguous(namespaces: (string | undefined)[]): namespaces is string[] {
   return namespaces.every(
     (one) => one && !namespaces.some((other) => other?.startsWith(`${one}:`)),
   );
 }
 
-/** The error for a store that is used by cache-manager directly, or by a Keyv that it does not support. */
+/** Creates the error for a store that is used directly by cache-manager, or by an unsupported Keyv. */
 export function outsideKeyv(): TangoError {
   const text =
     'this store must be used through a Keyv. For cache-manager 6 or 7 (5 is not supported), pass ' +
@@ -168,7 +185,7 @@ export function outsideKeyv(): TangoError {
 
 export function sharedStore(): TangoError {
   const text =
-    'a store that is shared by Keyv instances with different namespaces or versions cannot do this: call ' +
-    'store(map) once for each Keyv; the stores can share the map';
+    'this call is not supported on a store shared by Keyv instances with different namespaces or versions: ' +
+    'call store(map) once for each Keyv; the stores can share the map';
   return new TangoError('ERR_UNSUPPORTED', text);
 }

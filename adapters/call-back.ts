@@ -1,10 +1,10 @@
-/** For packages whose stores answer by callback. */
+/** Support for packages whose store interface uses callbacks. */
 
 export type Callback<T = void> = (error: Error | null, result?: T) => void;
 
 /**
- * Starts `work` at once, and calls back once with its outcome, never before this function has returned.
- * Without a callback a failure is a warning: it should neither be lost nor end the service.
+ * Starts `work` immediately and passes its outcome to `callback`, once and always asynchronously. Without a
+ * callback, a failure becomes a process warning, so that it is neither lost nor fatal.
  */
 export function callBack<T>(callback: Callback<T> | undefined, work: () => T | Promise<T>): void {
   let outcome: Promise<T>;

@@ -1,4 +1,4 @@
-/** `tangolog/express-rate-limit`: limits that hold for all threads together. */
+/** `tangolog/express-rate-limit`: rate limits that are enforced across all threads. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit } from './hits.ts';
 import type { GivenMap } from './maps.ts';
@@ -6,17 +6,28 @@ import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
 type HitMap = GivenMap<string, number>;
 
-/** The `store` of one limiter. Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+/**
+ * Creates the `store` for one express-rate-limit limiter. Give each limiter its own map or `prefix`. See
+ * docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ */
 export function store(map: HitMap, options: LimitStoreOptions | undefined): TangoRateLimitStore;
-/** The `store` of one limiter. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
+/**
+ * Creates the `store` for one express-rate-limit limiter, with the default options.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map.
+ */
 export function store(map: HitMap): TangoRateLimitStore;
 export function store(map: HitMap, options?: LimitStoreOptions): TangoRateLimitStore {
   return new TangoRateLimitStore(new HitCounts(map, options));
 }
 
+/** A store for express-rate-limit that keeps each client's count in a map until its window ends. */
 class TangoRateLimitStore implements Store {
   /** The map's name and the `prefix` option. The package uses it to detect requests counted twice. */
   readonly prefix: string;
+  /** Always false, because all threads share the counts. */
   readonly localKeys = false;
   readonly #counts: HitCounts;
   /** The package's default, until it calls init(). */
@@ -27,28 +38,34 @@ class TangoRateLimitStore implements Store {
     this.prefix = counts.location;
   }
 
+  /** Sets the length of the window. The limiter calls this once. */
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMs;
   }
 
+  /** Resolves to a client's count and reset time, or undefined if the client has no open window. */
   async get(key: string): Promise<ClientRateLimitInfo | undefined> {
     const hits = await this.#counts.get(clientKeyOf(key));
     return hits && infoOf(hits);
   }
 
+  /** Counts a hit atomically, and resolves to the new count and the reset time. */
   async increment(key: string): Promise<ClientRateLimitInfo> {
     const count = (hits: Hits | undefined, now: number): Hits => addHit(hits, now, this.#windowMs);
     return infoOf(await this.#counts.change(clientKeyOf(key), count));
   }
 
+  /** Subtracts one hit from a client's count, but never below zero. */
   async decrement(key: string): Promise<void> {
     await this.#counts.change(clientKeyOf(key), refundHit);
   }
 
+  /** Deletes a client's count. */
   async resetKey(key: string): Promise<void> {
     await this.#counts.change(clientKeyOf(key), () => undefined);
   }
 
+  /** Deletes all counts with this store's prefix. With a prefix, the deletion is not atomic. */
   resetAll(): Promise<void> {
     return this.#counts.clear();
   }

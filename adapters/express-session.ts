@@ -1,11 +1,16 @@
-/** `tangolog/express-session`: sessions that every thread knows. */
+/** `tangolog/express-session`: sessions that all threads share. */
 import { type SessionData, Store } from 'express-session';
 import { type Callback, callBack } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { WebSessions } from './web-sessions.ts';
 
-/** The `store` of the middleware. Throws ERR_INVALID_ARGUMENT for what is not a map, and for bad options. */
+/**
+ * Creates the `store` for express-session. Each session is stored as JSON under its id until its cookie
+ * expires. See docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ */
 export function store(
   map: GivenMap<string, string>,
   options?: SessionStoreOptions,
@@ -13,6 +18,7 @@ export function store(
   return new TangoSessionStore(new WebSessions(map, options));
 }
 
+/** A store for express-session. If a call without a callback fails, the process emits a warning. */
 class TangoSessionStore extends Store {
   readonly #sessions: WebSessions<SessionData>;
 
@@ -21,31 +27,42 @@ class TangoSessionStore extends Store {
     this.#sessions = sessions;
   }
 
+  /** Calls back with a copy of the session, or undefined if it is absent or has expired. */
   get(id: string, callback: Callback<SessionData | undefined>): void {
     callBack(callback, () => this.#sessions.get(id));
   }
 
+  /** Saves a session, replacing any stored version. */
   set(id: string, session: SessionData, callback?: Callback): void {
     callBack(callback, () => this.#sessions.set(id, session));
   }
 
+  /**
+   * Stores the session's cookie and renews its deadline, without changing the stored data or reviving a
+   * destroyed session. For the cookie, the latest touch or save wins. If the session lasts at least another
+   * minute, nothing is written while the cookie's settings are unchanged and its expiry stays within the
+   * same second.
+   */
   override touch(id: string, session: SessionData, callback?: Callback): void {
     callBack(callback, () => this.#sessions.touch(id, session));
   }
 
+  /** Deletes a session. */
   destroy(id: string, callback?: Callback): void {
     callBack(callback, () => this.#sessions.destroy(id));
   }
 
-  /** By their ids. */
+  /** Calls back with an object that maps each session id to its session. */
   override all(callback: Callback<Record<string, SessionData>>): void {
     callBack(callback, () => this.#sessions.all());
   }
 
+  /** Calls back with the number of sessions. */
   override length(callback: Callback<number>): void {
     callBack(callback, () => this.#sessions.count());
   }
 
+  /** Deletes all sessions with this store's prefix. With a prefix, the deletion is not atomic. */
   override clear(callback?: Callback): void {
     callBack(callback, () => this.#sessions.clear());
   }

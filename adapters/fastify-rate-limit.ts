@@ -1,4 +1,4 @@
-/** `tangolog/fastify-rate-limit`: limits that hold for all threads together. */
+/** `tangolog/fastify-rate-limit`: rate limits that are enforced across all threads. */
 import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/rate-limit';
 import { type Callback, callBack } from './call-back.ts';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
@@ -9,7 +9,7 @@ export type { LimitStoreOptions };
 
 type HitMap = GivenMap<string, number>;
 
-/** What the plugin passes for a limit; its own types leave all of this out. */
+/** The settings that the plugin passes for a limit. The plugin's own types omit them. */
 interface Limit {
   readonly max?: unknown;
   readonly timeWindow?: unknown;
@@ -29,12 +29,21 @@ interface State {
   readonly ttl: number;
 }
 
-/** The `store` of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+/**
+ * Creates the `store` for one registration of `@fastify/rate-limit`. Give each registration its own map or
+ * `prefix`. See docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ */
 export function store(
   map: HitMap,
   options: LimitStoreOptions | undefined,
 ): FastifyRateLimitStoreCtor;
-/** The `store` of the plugin. Throws ERR_INVALID_ARGUMENT if `map` is not a map. */
+/**
+ * Creates the `store` for one registration of `@fastify/rate-limit`, with the default options.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map.
+ */
 export function store(map: HitMap): FastifyRateLimitStoreCtor;
 export function store(map: HitMap, options?: LimitStoreOptions): FastifyRateLimitStoreCtor {
   const counts = new HitCounts(map, options);
@@ -50,7 +59,7 @@ class LimitStore implements FastifyRateLimitStore {
   readonly #limit: Limit;
   /** Prepended to the keys of this limit. */
   readonly #scope: string;
-  /** How many children have each name. */
+  /** The number of child stores created under each name. */
   readonly #children = new Map<string, number>();
 
   constructor(counts: HitCounts, limit: Limit, scope: string) {
@@ -79,7 +88,7 @@ class LimitStore implements FastifyRateLimitStore {
     this.#answer(client, callback, refundHit);
   }
 
-  /** A limit that counts separately, or with its group. Every thread derives the same scope for it. */
+  /** Creates the store for a route or group. Every thread derives the same key scope for it. */
   child(limit: object): LimitStore {
     const name = nameOf(limit);
     const nth = (this.#children.get(name) ?? 0) + 1;
@@ -89,7 +98,7 @@ class LimitStore implements FastifyRateLimitStore {
     return new LimitStore(this.#counts, limit, scope);
   }
 
-  /** Without `step` it only reads. */
+  /** Applies `step` to the client's count, or only reads it if there is no `step`, and calls back. */
   #answer(client: unknown, callback: Callback<State>, step?: Step): void {
     callBack(callback, async () => {
       const key = this.#scope + clientKeyOf(client);
@@ -99,8 +108,9 @@ class LimitStore implements FastifyRateLimitStore {
 }
 
 /**
- * Since version 10 the plugin calls `incr(key, callback, timeWindow, max)`. Version 9 calls
- * `incr(key, callback, max, ban)`, and passes its window, which is always a number, only with the limit.
+ * Normalizes the arguments of `incr`. Since version 10 the plugin calls `incr(key, callback, timeWindow,
+ * max)`. Version 9 calls `incr(key, callback, max, ban)`, and passes its window, which is always a number,
+ * only in the limit's settings.
  */
 function incrArguments(
   limit: Limit,
@@ -117,7 +127,7 @@ function incrArguments(
   return { windowMs: timeWindow, max: isVersion9 ? third : (fourth ?? third) };
 }
 
-/** A limit made by `createRateLimit` or `rateLimit` has no route, and goes by its numbers. */
+/** Names a limit by its route, or by its numbers if it comes from `createRateLimit` or `rateLimit`. */
 function nameOf({ routeInfo, max, timeWindow }: Limit): string {
   if (routeInfo?.url !== undefined) return `${routeInfo.method} ${routeInfo.url}`;
   return [max, timeWindow].map((value) => (typeof value === 'number' ? value : '*')).join('/');

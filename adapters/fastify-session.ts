@@ -1,4 +1,4 @@
-/** `tangolog/fastify-session`: sessions that every thread knows. */
+/** `tangolog/fastify-session`: sessions that all threads share. */
 import type { SessionStore } from '@fastify/session';
 import { callBack } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
@@ -9,7 +9,12 @@ export type { SessionStoreOptions };
 
 type Session = Parameters<SessionStore['set']>[1];
 
-/** The `store` of the plugin. Throws ERR_INVALID_ARGUMENT for what is not a map, and for bad options. */
+/**
+ * Creates the `store` for `@fastify/session`. Each session is stored as JSON under its id until its cookie
+ * expires. Unlike the plugin's default store, it calls back asynchronously. See docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ */
 export function store(map: GivenMap<string, string>, options?: SessionStoreOptions): SessionStore {
   const sessions = new WebSessions<Session>(map, options);
   return {

@@ -1,7 +1,7 @@
 /**
- * Runs small transactions without delaying any of them. Each call hands its transaction to the log at once.
+ * Batches small transactions without delaying any of them. Each call submits its transaction immediately.
  * If that transaction has to queue behind earlier calls, as it often does in a cluster, later calls join it
- * until its body starts.
+ * until it starts to run.
  */
 import { type ObjectBinding, TangoError } from '../index.ts';
 
@@ -65,7 +65,8 @@ export class GroupCommit {
       for (let i = 0; i < calls.length; i++) calls[i].resolve(results[i]);
     } catch (error) {
       if (this.#open === group) this.closeGroup();
-      // In these two cases nothing was changed, and one bad call must not fail the others.
+      // If a call threw or the group was too large, nothing was changed. Retry each call separately, so
+      // that one bad call does not fail the others.
       const isTooLarge = error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE';
       const shouldRetry = calls.length > 1 && (hasThrown || isTooLarge);
       for (const call of calls) {

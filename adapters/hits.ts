@@ -1,4 +1,4 @@
-/** What both rate limiters store: a count per key, which expires at the end of its window. */
+/** The storage of both rate limiters: one count per key, which expires at the end of its window. */
 import { isUtf8 } from 'node:buffer';
 import { checkMap, type GivenMap, invalid, ttlOf } from './maps.ts';
 import { checkOptions, ignoreIndex, type PrefixedStoreOptions } from './options.ts';
@@ -6,20 +6,20 @@ import { PrefixedKeys } from './prefixed-keys.ts';
 
 export interface Hits {
   readonly count: number;
-  /** Comparable with Date.now(). */
+  /** The end of the window, comparable with Date.now(). */
   readonly endsAt: number;
 }
 
-/** undefined: the key has no window. */
+/** A key's current window, or undefined if it has none. */
 type Window = Hits | undefined;
 
-/** Returns the window after a call, the same one if nothing changes. It may run again. */
+/** Computes the new window, or returns `hits` itself if nothing changes. It may run more than once. */
 export type Step<T extends Window = Window> = (hits: Window, now: number) => T;
 
 export class HitCounts {
   readonly #keys: PrefixedKeys<number>;
 
-  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map or an option is invalid. */
   constructor(map: GivenMap<string, number>, options: PrefixedStoreOptions | undefined) {
     const checked = checkOptions(ignoreIndex(options), ['prefix', 'stale']);
     this.#keys = new PrefixedKeys(checkMap<string, number>(map), checked);
@@ -34,7 +34,7 @@ export class HitCounts {
     const keys = this.#keys;
     const isStale = keys.isClustered && !keys.needsSync;
     if (isStale) return keys.read(() => this.#read(key));
-    // A transaction reads count and deadline at one moment, and waits for a cluster by itself.
+    // A transaction reads the count and the deadline from one snapshot, and syncs with a cluster itself.
     return this.change(key, (hits) => hits);
   }
 
@@ -83,12 +83,12 @@ export function clientKeyOf(key: unknown): string {
   return String(key);
 }
 
-/** The first hit opens a window; later ones leave its end where it is. */
+/** Counts a hit. The first hit opens a window, and later hits do not extend it. */
 export function addHit(hits: Window, now: number, windowMs: number): Hits {
   return { count: (hits?.count ?? 0) + 1, endsAt: hits?.endsAt ?? now + ttlOf(windowMs) };
 }
 
-/** Opens no window, and stops at zero. */
+/** Subtracts a hit, but never below zero. It does not open a window. */
 export function refundHit(hits: Window): Window {
   return hits?.count ? { count: hits.count - 1, endsAt: hits.endsAt } : hits;
 }

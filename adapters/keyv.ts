@@ -9,9 +9,18 @@ export type { StoreOptions };
 /** A smaller `expires` would be a date before 2001, so the caller has passed a duration. */
 const EXPIRES_MIN = 1e12;
 
-/** The `store` of one Keyv. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map, or for bad options. */
+/**
+ * Creates the `store` for one Keyv of version 4, 5 or 6. Create a separate store for each Keyv. The stores
+ * can share a map. See docs/guides/adapters.md.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or an option is invalid.
+ */
 export function store(map: CacheMap, options: StoreOptions | undefined): keyv.KeyvStorageAdapter;
-/** The `store` of one Keyv. Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map. */
+/**
+ * Creates the `store` for one Keyv of version 4, 5 or 6, with the default options.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map.
+ */
 export function store(map: CacheMap): keyv.KeyvStorageAdapter;
 export function store(map: CacheMap, options?: StoreOptions): keyv.KeyvStorageAdapter {
   return new TangoKeyvStore(map, options);
@@ -22,7 +31,7 @@ class TangoKeyvStore extends CacheStore {
   declare listeners: keyv.KeyvStorageAdapter['listeners'];
   declare rawListeners: keyv.KeyvStorageAdapter['rawListeners'];
   #capabilityReads = 0;
-  /** cache-manager has called get() on this store as if it were a Keyv. */
+  /** True once cache-manager has called get() on this store as if it were a Keyv. */
   #isInCacheManager = false;
 
   /** Only Keyv 6 reads this. */
@@ -65,7 +74,10 @@ class TangoKeyvStore extends CacheStore {
     return Promise.all(keys.map((key) => this.delete(key)));
   }
 
-  /** Each Keyv 6 reads `capabilities` and adds an error listener. A program may do either by itself. */
+  /**
+   * Counts Keyv instances. Each Keyv 6 both reads `capabilities` and adds an error listener. An application
+   * may also do either, so the smaller count is used.
+   */
   protected override keyvs(): number {
     return this.olderKeyvs || Math.min(this.#capabilityReads, this.listenerCount('error'));
   }

@@ -18,7 +18,7 @@ export interface LevelRange extends ReadOptions {
   readonly lt?: Buffer;
   readonly lte?: Buffer;
   readonly reverse: boolean;
-  /** -1: none. */
+  /** The maximum number of entries, or -1 for no limit. */
   readonly limit: number;
   readonly signal?: AbortSignal;
 }
@@ -27,12 +27,15 @@ export const HAS_SNAPSHOTS = level.AbstractSnapshot !== undefined;
 
 const ABOVE_ALL_KEYS = '\u0100';
 
-/** One character per byte: such strings sort as their bytes do, and need no copy for each reader. */
+/**
+ * Converts bytes to a string with one character per byte. Such strings sort in byte order and, unlike
+ * buffers, need not be copied for each reader.
+ */
 export function keyOf(bytes: Buffer): string {
   return bytes.toString('latin1');
 }
 
-/** Level takes both kinds of bound at once, and then the inclusive one counts. */
+/** Converts Level's range options. If a side has both kinds of bound, the inclusive bound wins. */
 export function boundsOf({ gt, gte, lt, lte, reverse }: LevelRange): Bounds {
   return {
     ...(gte ? { gte: keyOf(gte) } : gt && { gt: keyOf(gt) }),
@@ -41,12 +44,12 @@ export function boundsOf({ gt, gte, lt, lte, reverse }: LevelRange): Bounds {
   };
 }
 
-/** The base class enforces the limit. */
+/** An iterator over a key range. The base class enforces `limit`. */
 export class LevelIterator<Database> extends level.AbstractIterator<Database, Buffer, Buffer> {
   readonly #access: LevelAccess;
   readonly #bounds: Bounds;
   readonly #signal: AbortSignal | undefined;
-  /** A promise until the cluster has answered. */
+  /** The entries, or a promise of them until the cluster has answered. */
   #entries: Entries | Promise<Entries>;
   /** The target of a seek that the next read has to apply. */
   #target: string | undefined;
@@ -55,14 +58,14 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
 
   constructor(database: Database, range: LevelRange, access: LevelAccess) {
     const bounds = boundsOf(range);
-    // BEFORE super(), which registers the iterator: this may throw.
+    // This may throw, so it must run BEFORE super(), which registers the iterator.
     const entries = entriesOf(access, bounds, range.snapshot);
     super(database, range);
     this.#access = access;
     this.#bounds = bounds;
     this.#signal = range.signal ?? undefined;
     this.#entries = entries;
-    // The first read reports a failure, and there may never be one.
+    // Avoid an unhandled rejection: the first read reports a failure, but there may be no read.
     if (entries instanceof Promise) entries.catch(() => {});
   }
 
@@ -86,8 +89,8 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
 }
 
 /**
- * In a cluster, a transaction takes the range. It runs after the earlier writes of this thread and before
- * the later ones, and does not block.
+ * Opens a range. In a cluster it uses a transaction, which runs after this thread's earlier writes and
+ * before its later writes, and does not block.
  */
 function entriesOf(
   { map, binding, needsSync }: LevelAccess,
@@ -108,21 +111,24 @@ function abortable<T>(result: Promise<T>, signal: AbortSignal | undefined): Prom
   });
 }
 
-/** abstract-level specifies this error, but does not export its class. */
+/** Creates the abort error that abstract-level specifies but does not export. */
 function abortError({ reason: cause }: AbortSignal): Error {
   const error = new Error('Operation has been aborted', { cause });
   return Object.assign(error, { name: 'AbortError', code: 'LEVEL_ABORTED' });
 }
 
-/** Its declared type lacks the options that the constructor needs. Older versions never construct it. */
+/** AbstractSnapshot, whose declared type lacks the constructor's options. Unused before version 3. */
 const Snapshot: new (options: object) => level.AbstractSnapshot = level.AbstractSnapshot ?? Object;
 
-/** A range is immutable, so one in each direction makes a snapshot. Every read seeks in them: O(log n). */
+/**
+ * An explicit snapshot, which consists of one immutable range in each direction. Every read seeks in one of
+ * them, in O(log n).
+ */
 export class LevelSnapshot extends Snapshot {
   readonly #up: Entries;
   readonly #down: Entries;
 
-  /** In a cluster this blocks for a round trip: a later answer could include writes that begin later. */
+  /** In a cluster this blocks for a round trip, because an async snapshot could include later writes. */
   constructor({ map, binding }: LevelAccess, options: object) {
     const [up, down] = binding.transactSync(() => [map.range(), map.range({ reverse: true })]);
     super(options);

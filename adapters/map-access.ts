@@ -1,6 +1,6 @@
 /**
- * How a store reads and writes its map. Reads are linearizable wherever the log lives: within one process
- * every read of a map is, and in a cluster a read first waits for one round trip to etcd.
+ * Linearizable access to a store's map. Within one process, every read of a map is linearizable. In a
+ * cluster, a read first waits for one round trip to etcd.
  */
 import type { ObjectBinding } from '../index.ts';
 import { type AnyMap, bindingOf } from './maps.ts';
@@ -12,13 +12,13 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
   readonly map: M;
   readonly binding: ObjectBinding;
   readonly #stale: boolean;
-  /** In a cluster, a change becomes visible to its own thread only after etcd has acknowledged it. */
+  /** Reads wait for this write: in a cluster, even its own thread sees it only after etcd acknowledges it. */
   #lastWrite: Promise<void> = RESOLVED;
   /** The round trip in progress, and the round trip that will follow it. */
   #currentSync: Promise<unknown> | undefined;
   #nextSync: Promise<unknown> | undefined;
 
-  /** `stale`: reads do not wait for the cluster. */
+  /** If `stale` is true, reads do not wait for the cluster. */
   constructor(map: M, stale: boolean) {
     this.map = map;
     this.binding = bindingOf(map);
@@ -29,7 +29,7 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
     return this.binding.syncCluster !== undefined;
   }
 
-  /** Whether a read has to ask the cluster first. */
+  /** Whether a read must sync with the cluster first. */
   get needsSync(): boolean {
     return this.isClustered && !this.#stale;
   }
@@ -62,12 +62,15 @@ export class MapAccess<K, V, M extends AnyMap<K, V> = AnyMap<K, V>> {
     return this.binding.inTurns(RESOLVED);
   }
 
-  /** Calls `read` synchronously, without asking a cluster. */
+  /** Calls `read` synchronously, without syncing with a cluster. */
   readNow<T>(read: () => T | Promise<T>): Promise<T> {
     return this.binding.inTurns(new Promise<T>((resolve) => resolve(read())));
   }
 
-  /** A round trip that is already in progress may predate the read, so waiting reads share the next one. */
+  /**
+   * Syncs with the cluster. A round trip that is already in progress may predate the read, so waiting reads
+   * share the next round trip.
+   */
   #sync(): Promise<unknown> {
     if (this.#nextSync !== undefined) return this.#nextSync;
     if (this.#currentSync === undefined) return this.#startSync();

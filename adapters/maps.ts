@@ -1,14 +1,14 @@
-/** What all adapters need of the map that they are given. */
+/** Types and helpers for the map that an application passes to an adapter. */
 import { inspect } from 'node:util';
 import { type ObjectBinding, TangoError, TangoLogMap, TangoMap, TangoSortedMap } from '../index.ts';
 
 export type AnyMap<K, V> = TangoMap<K, V> | TangoLogMap<K, V> | TangoSortedMap<K, V>;
 
-/** A map as a program passes it: opened with these types, or without any. */
+/** A map that was opened either with these type arguments or with none. */
 export type GivenMap<K, V> = AnyMap<K, V> | AnyMap<unknown, unknown>;
 export type GivenSortedMap<K, V> = TangoSortedMap<K, V> | TangoSortedMap;
 
-/** A century: as good as for ever, and its end is still a valid date. */
+/** A century, which is effectively unlimited but still ends on a valid date. */
 const TTL_MS_MAX = 100 * 365 * 86_400_000;
 
 export function checkMap<K, V>(map: GivenMap<K, V>): AnyMap<K, V> {
@@ -22,13 +22,13 @@ export function checkSortedMap<K, V>(map: GivenSortedMap<K, V>): TangoSortedMap<
   throw invalid('map', map, 'the result of `await tango.sortedMap(name)`');
 }
 
-/** The connection between a map and its log. */
+/** Returns the binding that connects a map to its log. */
 export function bindingOf<K, V>(map: AnyMap<K, V>): ObjectBinding {
   // biome-ignore lint/complexity/useLiteralKeys: it is protected, and an adapter has no `tango` to ask
   return map['adapterBinding'];
 }
 
-/** The nearest `ttlMs` that a map takes: packages also pass zero, fractions and Infinity. */
+/** Rounds and clamps `ms` to a valid `ttlMs`. Packages also pass zero, fractions and Infinity. */
 export function ttlOf(ms: number): number {
   return Math.min(Math.max(Math.ceil(ms), 1), TTL_MS_MAX);
 }

@@ -1,21 +1,33 @@
 /** The options that the adapters share, and their validation. */
 import { invalid } from './maps.ts';
 
+/** The options that every adapter accepts. */
 export interface StoreOptions {
   /**
-   * With etcd, answer reads from this process's memory without asking the cluster first. A read may then
-   * miss a recent change from another process. Has no effect without etcd. Default: false.
+   * With etcd, answers reads from this process's memory without a round trip to the cluster. A read may
+   * then miss a recent change from another process. Has no effect without etcd.
+   * @default `false`
    */
   readonly stale?: boolean | undefined;
 }
 
+/** The options of the rate-limit stores. */
 export interface PrefixedStoreOptions extends StoreOptions {
-  /** Prepended to every key, so that several stores can share a map. Default: ''. */
+  /**
+   * A string that is prepended to every key, so that several stores can share a map. No store's prefix may
+   * start with another store's prefix.
+   * @default `''`
+   */
   readonly prefix?: string | undefined;
 }
 
+/** The options of the session stores. */
 export interface SessionStoreOptions extends PrefixedStoreOptions {
-  /** Lifetime of a session whose cookie has no expiry, since its last save or touch. Default: one day. */
+  /**
+   * The lifetime in milliseconds of a session whose cookie has no `maxAge` or `expires`, counted from its
+   * last save or touch.
+   * @default `86_400_000` (one day)
+   */
   readonly ttlMs?: number | undefined;
 }
 
@@ -27,7 +39,7 @@ interface CheckedOptions {
 
 const DAY_MS = 86_400_000;
 
-/** Applies the defaults. Throws ERR_INVALID_ARGUMENT for a bad value, or an option that is not `allowed`. */
+/** Applies the defaults. Throws ERR_INVALID_ARGUMENT for an invalid value or an option not in `allowed`. */
 export function checkOptions(
   options: SessionStoreOptions = {},
   allowed: readonly (keyof CheckedOptions)[],
@@ -44,7 +56,7 @@ export function checkOptions(
   return { stale, prefix, ttlMs };
 }
 
-/** `maps.map(store)` passes an array index where the options belong. */
+/** Ignores the array index that `maps.map(store)` passes in place of the options. */
 export function ignoreIndex<Options>(options: Options): Options | undefined {
   return typeof options === 'number' ? undefined : options;
 }

@@ -13,13 +13,13 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
     this.#commits = new GroupCommit(this.binding);
   }
 
-  /** The keys that the view holds now, including their prefix. */
+  /** Returns this store's keys in the local view, including their prefix. */
   keys(): string[] {
     const keys = Array.from(this.map.keys());
     return keys.filter((key) => typeof key === 'string' && key.startsWith(this.prefix));
   }
 
-  /** Starts a change that depends on no read. */
+  /** Starts a change that does not depend on a read. */
   write<T>(change: () => Promise<T>): Promise<T> {
     this.#commits.closeGroup();
     return this.track(change());

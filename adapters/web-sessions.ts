@@ -1,4 +1,4 @@
-/** What both session stores hold: JSON under the id of a session, for as long as its cookie is valid. */
+/** The storage of both session stores: JSON under the session id, until the session's cookie expires. */
 import { checkMap, type GivenMap, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
@@ -18,7 +18,7 @@ export class WebSessions<Session extends WebSession> {
   readonly #keys: PrefixedKeys<string>;
   readonly #ttlMs: number;
 
-  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, or for bad options. */
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map or an option is invalid. */
   constructor(map: GivenMap<string, string>, options: SessionStoreOptions | undefined) {
     const checkedMap = checkMap<string, string>(map);
     const checked = checkOptions(options, ['ttlMs', 'prefix', 'stale']);
@@ -31,7 +31,7 @@ export class WebSessions<Session extends WebSession> {
     return this.#keys.read(() => this.#load(this.#keys.prefix + id));
   }
 
-  /** Resolves to the sessions by their ids. */
+  /** Resolves to an object that maps each session id to its session. */
   all(): Promise<Record<string, Session>> {
     const keys = this.#keys;
     return keys.read(() => {
@@ -61,7 +61,7 @@ export class WebSessions<Session extends WebSession> {
     const { map, prefix, needsSync } = this.#keys;
     const key = prefix + id;
     const endsAt = this.#endOf(session);
-    // Serialized now: the body may run after the caller has changed the cookie again.
+    // Serialize now, because the transaction may run after the caller has changed the cookie again.
     const cookie = session.cookie && JSON.stringify(session.cookie);
     const hasDeadline = (): boolean => isAsGood(map.expiresAt(key) ?? 0, endsAt);
     if (!needsSync && hasDeadline() && hasSettings(map.get(key) ?? '', cookie)) {
@@ -89,8 +89,8 @@ export class WebSessions<Session extends WebSession> {
   }
 
   /**
-   * express-session sends the headers of a response without waiting for the store, and a browser follows a
-   * redirect as soon as it has them. So a change must not wait for this thread's event loop.
+   * Appends pending changes now instead of at the end of the tick, and awaits `change`. express-session
+   * sends response headers without waiting for the store, and a browser follows a redirect immediately.
    */
   async #send(change: Promise<unknown>): Promise<void> {
     this.#keys.binding.sendNow();
@@ -103,28 +103,33 @@ export class WebSessions<Session extends WebSession> {
     if (json === undefined) return undefined;
     const session: Session = JSON.parse(json);
     if (!session.cookie?.expires) return session;
-    // After a touch the saved date may be past, and saving it again would end the session.
+    // Use the map's deadline. After a touch, the stored date may have passed, and saving it again would end
+    // the session.
     const endsAt = map.expiresAt(key);
     if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
     return session;
   }
 
   #endOf({ cookie }: Session): number {
-    // An invalid date is saved as none, and is for the package to report.
+    // An invalid date is treated as no expiry. Reporting it is left to the package.
     const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
     return Number.isNaN(endsAt) ? Date.now() + this.#ttlMs : endsAt;
   }
 }
 
-/** A cookie ends on a whole second, so the many requests of one page need only one touch. */
+/**
+ * Returns true if the stored deadline need not be renewed. Cookies expire on whole seconds, so the many
+ * requests of one page need only one touch.
+ */
 function isAsGood(stored: number, wanted: number): boolean {
   const isSameSecond = Math.floor(stored / 1000) === Math.floor(wanted / 1000);
   return isSameSecond && wanted - Date.now() >= MINUTE_MS;
 }
 
 /**
- * Whether the stored session has this cookie, except for its expiry date, which the deadline holds. Compares
- * JSON, because most requests end with a touch and a session may be large. The cookie comes first in it.
+ * Returns true if the stored session has this cookie, ignoring the expiry date, which the map's deadline
+ * holds. It compares the start of the JSON text, where the cookie is, because most requests end with a
+ * touch and parsing a large session is slow.
  */
 function hasSettings(stored: string, cookie: string | undefined): boolean {
   if (cookie === undefined) return true;

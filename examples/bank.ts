@@ -1,21 +1,21 @@
-/** An object of your own: its changes are in the log, its view is any structure that you like. */
+/** A custom object. Its changes are stored in the log, and its view can be any data structure. */
 import { type ApplyContext, open, TangoObject } from '../index.ts';
 
 type Transfer = readonly [from: string, to: string, amount: number];
 
 export class Bank extends TangoObject<Transfer> {
-  /** A name in the log: the class may be renamed. */
+  /** The type's name in the log, which stays the same if the class is renamed. */
   static readonly typeName = 'example-bank';
 
   #balances = new Map<string, number>();
   #lastAt = 0;
 
-  /** Linearizable; in a transaction it conflicts with transfers from and to the account. */
+  /** Returns a balance. In a transaction, it conflicts only with transfers that involve this account. */
   balance(account: string): number {
     return this.query(() => this.#balances.get(account) ?? 0, account);
   }
 
-  /** Resolves to whether there was enough. Conflicts with what concerns one of the two accounts. */
+  /** Resolves to false if the funds are insufficient. Conflicts only on these two accounts. */
   transfer(from: string, to: string, amount: number): Promise<boolean> {
     return this.update([from, to, amount], [from, to]);
   }
@@ -24,27 +24,27 @@ export class Bank extends TangoObject<Transfer> {
     return this.updateSync([from, to, amount], [from, to]);
   }
 
-  /** Of all accounts; conflicts with every transfer. */
+  /** The sum of all balances. In a transaction, it conflicts with every transfer. */
   get total(): number {
     return this.query(() => [...this.#balances.values()].reduce((sum, one) => sum + one, 0));
   }
 
-  /** Where in the log the last transfer is. */
+  /** The log position of the last transfer. */
   get lastAt(): number {
     return this.query(() => this.#lastAt);
   }
 
-  /** Refused before anything is in the log. */
+  /** Rejects an invalid amount before anything is appended. */
   protected override check([, , amount]: Transfer): void {
     if (!Number.isSafeInteger(amount) || amount <= 0) throw new RangeError(`amount: ${amount}`);
   }
 
-  /** What would be refused is not in the log. The mint makes money; the others have to have it. */
+  /** Keeps transfers without sufficient funds out of the log. Only the mint may overdraw. */
   protected override hasEffect([from, , amount]: Transfer): boolean {
     return from === 'mint' || (this.#balances.get(from) ?? 0) >= amount;
   }
 
-  /** The only code that changes the view: the same in every thread, from the log alone. */
+  /** Applies a transfer. Only this method changes the view, and it depends only on the log. */
   protected apply(transfer: Transfer, { position }: ApplyContext): boolean {
     if (!this.hasEffect(transfer)) return false;
     const [from, to, amount] = transfer;
@@ -72,7 +72,7 @@ async function main(): Promise<void> {
     `ann has ${bank.balance('ann')}; ${await bank.transfer('bob', 'ann', 1)}: bob has none`,
   );
 
-  // With any other object in one transaction: both, or neither.
+  // A transaction can combine the bank with any other object. Both change, or neither does.
   await tango.transact(() => {
     if (!bank.transferSync('ann', 'bob', 30)) throw new Error('not enough');
     audit.pushSync('ann paid bob 30');

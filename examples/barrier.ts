@@ -1,11 +1,11 @@
-/** ZooKeeper's recipes of a double barrier and of group membership, on a namespace. */
+/** ZooKeeper's double barrier and group membership recipes, implemented on a namespace. */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, type TangoHandle } from '../index.ts';
 
 const THREADS = 4;
 
-/** All threads enter before any goes on, and all are ready to leave before any does. */
+/** No thread continues until all have entered, and no thread leaves until all are ready to leave. */
 class DoubleBarrier {
   readonly #tango: Tango;
   readonly #path: string;
@@ -21,7 +21,8 @@ class DoubleBarrier {
     const nodes = await this.#tango.namespace('example');
     await nodes.create(`${this.#path}/${member}`, undefined, { ephemeral: true });
     const all = `${this.#path} ready`;
-    // Who comes last opens it; who has entered may have left before another one looks.
+    // Wait for all members or for the "ready" node. That node is needed because a fast thread may leave
+    // before a slow thread has counted the members.
     await this.#tango.until(() => {
       if (nodes.exists(all) !== undefined) return true;
       return nodes.children(this.#path).length === this.#count ? true : undefined;
@@ -48,7 +49,7 @@ async function take(handle: TangoHandle, name: string): Promise<void> {
   await barrier.leave(name);
   await steps.append('after');
   parentPort?.postMessage('done');
-  // The node at /members ends with this thread, however it ends.
+  // The ephemeral node under /members is deleted when this thread exits, for any reason.
   await once(parentPort as NonNullable<typeof parentPort>, 'message');
 }
 

@@ -1,6 +1,7 @@
 /**
- * State machine replication on the log alone (CORFU, NSDI 2012, section 4.2): propose is an append, execute
- * is to play. Every replica executes the same commands in the same order, and so is the same.
+ * State machine replication on the raw log (CORFU, NSDI 2012, section 4.2). A replica proposes a command by
+ * appending it, and executes commands by playing the log. All replicas execute the same commands in the
+ * same order, so they reach the same state.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,7 +11,7 @@ import { attach, open, type Position, type SharedLog, type TangoHandle } from '.
 const REPLICAS = 3;
 const COMMANDS = 500;
 
-/** A machine that depends on the order of its commands: a stack calculator. */
+/** A stack calculator, whose state depends on the order of its commands. */
 class Machine {
   readonly #stack: number[] = [];
   executed = 0;
@@ -38,7 +39,7 @@ class Replica {
     this.#log = log;
   }
 
-  /** Resolves to what the command gives at its place in the log: in every replica the same. */
+  /** Appends a command and resolves to its result, which is the same in every replica. */
   async propose(command: string): Promise<number | undefined> {
     const position = await this.#log.append(Buffer.from(command));
     let result: number | undefined;
@@ -48,7 +49,7 @@ class Replica {
     return result;
   }
 
-  /** Executes what is new. */
+  /** Executes the commands that were appended since the last call. */
   async play(told: (position: Position, result: number) => void = () => {}): Promise<void> {
     for await (const { position, payload } of this.#log.entries({ from: this.#next })) {
       this.#next = position + 1;

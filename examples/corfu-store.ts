@@ -1,10 +1,10 @@
 /**
- * CORFU-Store (CORFU, NSDI 2012, section 4.1) on the log alone: a store of keys with atomic multi-put,
- * multi-get, test-and-multi-put, and snapshots. Values are entries; a commit record names those of one
- * put, and the index, which every client has for itself, is what playing these records gives.
+ * CORFU-Store (CORFU, NSDI 2012, section 4.1) on the raw log: a key-value store with atomic multi-put,
+ * multi-get, test-and-multi-put and snapshots. Each value is a log entry, and a commit record lists the
+ * values of one put. Every client builds its own index by playing the commit records.
  *
- *   multi-put of k keys:   k appends of values, then one of the commit record: k + 1
- *   multi-get of k keys:   play what is new of the commit records, then k reads
+ *   multi-put of k keys:   k appends for the values, then one for the commit record
+ *   multi-get of k keys:   play the new commit records, then k reads
  */
 import { decode, encode } from 'msgpackr/pack';
 import { open, type Position, type SharedLog } from '../index.ts';
@@ -13,9 +13,9 @@ import { open, type Position, type SharedLog } from '../index.ts';
 const COMMITS = 1;
 
 interface CommitRecord {
-  /** Where the value of each key is. */
+  /** The log position of each key's new value. */
   readonly puts: Record<string, Position>;
-  /** Takes effect only if the keys have these values; -1: none. */
+  /** The put takes effect only if these keys have these versions. -1 means that the key is absent. */
   readonly tests: Record<string, Position>;
 }
 
@@ -25,25 +25,25 @@ export class CorfuStore {
   readonly #index = new Map<string, Position>();
   #played: Position = 0;
 
-  /** `until`: as of that position, exclusive; by default the store goes on. */
+  /** If `until` is given, the store is a snapshot of the entries before that position. */
   constructor(log: SharedLog, until: Position = Number.POSITIVE_INFINITY) {
     this.#log = log;
     this.#until = until;
   }
 
-  /** The place of the value of each key, for a test; -1: the key has none. */
+  /** Resolves to each key's version, which is the position of its value, or -1 if the key is absent. */
   async versions(keys: readonly string[]): Promise<Record<string, Position>> {
     await this.#play();
     return Object.fromEntries(keys.map((key) => [key, this.#index.get(key) ?? -1]));
   }
 
-  /** All keys as of one moment. */
+  /** Reads all keys from one snapshot. */
   async multiGet(keys: readonly string[]): Promise<unknown[]> {
     const versions = await this.versions(keys);
     return Promise.all(keys.map((key) => this.#value(versions[key])));
   }
 
-  /** All keys, or none where a test fails; resolves to the place of the commit record, or undefined. */
+  /** Writes all keys atomically. Resolves to the commit record's position, or undefined if a test fails. */
   async multiPut(
     values: Record<string, unknown>,
     tests: Record<string, Position> = {},
@@ -64,7 +64,7 @@ export class CorfuStore {
     return new CorfuStore(this.#log, position);
   }
 
-  /** Records that have taken effect: of those that this client waits for. */
+  /** The positions of the commit records that have taken effect. */
   readonly #committed = new Set<Position>();
 
   async #play(): Promise<void> {
@@ -72,7 +72,7 @@ export class CorfuStore {
     const from = this.#played;
     if (to <= from) return;
     for await (const entry of this.#log.entries({ streams: [COMMITS], from, to })) {
-      // Two calls may play at once.
+      // A concurrent call may already have played this entry.
       if (entry.position < this.#played) continue;
       this.#played = entry.position + 1;
       const { puts, tests } = decode(entry.payload) as CommitRecord;
@@ -100,7 +100,7 @@ async function main(): Promise<void> {
   const first = await ours.multiPut({ x: 1, y: { name: 'why' } });
   console.log(`the other client: ${JSON.stringify(await theirs.multiGet(['x', 'y', 'z']))}`);
 
-  // Both add one to x: the test lets one of them through.
+  // Both clients try to increment x. The version test lets only one succeed.
   const seen = await Promise.all([ours, theirs].map((store) => store.versions(['x'])));
   const puts = [ours, theirs].map((store, i) => store.multiPut({ x: 2, by: i }, seen[i]));
   const done = (await Promise.all(puts)).filter((position) => position !== undefined);

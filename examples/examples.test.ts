@@ -1,4 +1,4 @@
-/** Each example runs as a user would run it, and ends with what it promises. */
+/** Runs each example as a user would, and checks its output and exit code. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 
-/** What each prints, among other lines. */
+/** Patterns that each example's output must match. */
 const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   bank: [/^ann 70, bob 30, total 0$/m, /^audit: ann paid bob 30$/m, /^refused: amount: 0\.5$/m],
   barrier: [
@@ -17,7 +17,7 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   'corfu-smr': [/^3 replicas executed 1500, 1500, 1500$/m, /^all in the same state$/m],
   'corfu-store': [/^1 of 2 puts/m, /^x=2, and both clients agree: true$/m, /: \[1,null\]$/m],
-  'feature-flags': [/^off: 0 requests/m, /^none since, and 4 notices were told$/m],
+  'feature-flags': [/^off: 0 requests/m, /^none since, and 4 changes were reported$/m],
   'http-limits': [/^200 requests to 3 servers/m, /^100 let through/m],
   'job-queue': [/^killing a worker/m, /^300 of 300 jobs done once each, 0 left$/m],
   'leader-election': [/^term 3: leader at work, killed$/m, /terms seen: 1 2 3 4$/m],
@@ -35,7 +35,7 @@ const LINES: Readonly<Record<string, readonly RegExp[]>> = {
 };
 
 const IS_LONG = process.env.LONG === '1';
-/** Those of the short run; the others are in that of `npm run test:long`. */
+/** The examples in the short test run. `npm run test:long` runs all of them. */
 const QUICK: ReadonlySet<string> = new Set(['bank']);
 
 const examples = suite('examples');
@@ -77,6 +77,6 @@ async function killAndGoOn(): Promise<void> {
   rmSync(directory, { recursive: true });
 }
 
-if (IS_LONG) examples('job-queue goes on after it was killed', killAndGoOn);
+if (IS_LONG) examples('job-queue resumes after it was killed', killAndGoOn);
 
 examples.run();

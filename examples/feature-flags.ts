@@ -1,7 +1,6 @@
 /**
- * Feature flags that all threads see at once. A look at a flag is a look at this thread's memory and still
- * linearizable: once a change has returned, no thread sees the flag as it was. A thread that has to
- * act when a flag changes follows the feed.
+ * Feature flags that all threads share. Reading a flag is a local memory access, yet linearizable: once a
+ * change has returned, no thread sees the old value. A thread that must react to changes follows a feed.
  */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -9,7 +8,7 @@ import { attach, open, TangoError, type TangoHandle } from '../index.ts';
 
 interface Flag {
   readonly isOn: boolean;
-  /** Of the users, in percent. */
+  /** The percentage of users who get the feature. */
   readonly share: number;
 }
 
@@ -35,7 +34,7 @@ async function serve(handle: TangoHandle): Promise<void> {
   }
 }
 
-/** Tells every change of a flag, in the order of the log. */
+/** Reports every flag change to the main thread, in log order. */
 async function follow(tango: Awaited<ReturnType<typeof attach>>): Promise<void> {
   const from = await tango.sync();
   parentPort?.postMessage('ready');
@@ -66,20 +65,20 @@ async function main(): Promise<void> {
   await flags.set('new checkout', { isOn: true, share: 10 });
   await tango.until(() => ((served.get('new') ?? 0) > 100 ? true : undefined));
   await flags.set('new checkout', { isOn: false, share: 10 });
-  // From now on every thread finds the flag off; one request in each may have seen it on before.
+  // Every thread now reads the flag as off, but each may have one request in flight that read it as on.
   const whenOff = served.get('new') ?? 0;
   await new Promise((resolve) => setTimeout(resolve, 200));
   const since = (served.get('new') ?? 0) - whenOff;
   await tango.until(() => (told === 2 * WORKERS ? true : undefined));
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
-  console.log(`${since <= WORKERS ? 'none' : since} since, and ${told} notices were told`);
+  console.log(`${since <= WORKERS ? 'none' : since} since, and ${told} changes were reported`);
 
   const ends = workers.map((worker) => once(worker, 'exit'));
   await tango.close();
   await Promise.all(ends);
 }
 
-/** The log is closed: there is nothing more to do. */
+/** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */
 function ended(error: unknown): void {
   if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
 }

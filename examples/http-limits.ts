@@ -1,6 +1,6 @@
 /**
- * HTTP servers in worker threads that count together and keep a limit together: of the requests of a client
- * in a window of time exactly so many are let through, whichever thread they come to.
+ * HTTP servers in worker threads that share a counter and a rate limit. Each client gets exactly LIMIT
+ * requests per time window, whichever threads serve them.
  */
 import { once } from 'node:events';
 import { createServer, get, type IncomingMessage } from 'node:http';
@@ -18,7 +18,7 @@ async function serve(handle: TangoHandle): Promise<void> {
   const hits = await tango.counter('hits');
   const windows = await tango.map<string, number>('requests by client and window');
   const server = createServer(async (request, response) => {
-    // It reads nothing, so counting conflicts with no other thread.
+    // increase() reads nothing, so it never conflicts with another thread.
     const counted = hits.increase();
     const window = Math.floor(Date.now() / WINDOW_MS);
     const key = `${request.headers['x-client']} ${window}`;

@@ -1,8 +1,8 @@
 /**
- * Jobs for workers that may die. A worker finishes a job in the transaction that stores its result, so each
- * result is there exactly once, whichever worker is killed. The jobs of a dead worker go to another one.
+ * A job queue whose workers may die. A worker finishes a job in the transaction that stores its result, so
+ * each result is stored exactly once. Other workers retry the jobs of a dead worker.
  *
- * With a directory as its argument the program may be killed as well: started again, it goes on.
+ * If you pass a directory, you can also kill the whole program. It resumes when you start it again.
  */
 import { once } from 'node:events';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
@@ -16,7 +16,7 @@ async function work(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
   const sums = await tango.jobs<number>('sums');
   const results = await tango.map<number, number>('results');
-  // Ends when the log is closed.
+  // work() resolves when the log is closed.
   await sums.work(async (job) => {
     const result = sumOfDivisors(job.data);
     await tango.transact(() => {

@@ -1,6 +1,6 @@
 /**
- * One leader among threads, and another as soon as it dies. The lock's fencing token counts the leaders: what
- * a former leader still does carries a smaller one and is refused.
+ * Leader election among threads: when the leader dies, the next candidate acquires the lock. The lock's
+ * fencing token increases with each leader, so writes from a former leader are rejected.
  */
 import { once } from 'node:events';
 import { isMainThread, threadId, Worker, workerData } from 'node:worker_threads';
@@ -27,8 +27,8 @@ async function stand(handle: TangoHandle): Promise<void> {
   });
   for (;;) {
     await tango.transact(() => {
-      // Read together with the change: a leader that was replaced changes nothing.
-      if (lock.holder?.token !== hold.token) throw new Error('not the leader any more');
+      // Check the token in the same transaction as the change, so a replaced leader changes nothing.
+      if (lock.holder?.token !== hold.token) throw new Error('no longer the leader');
       work.setSync(hold.token, (work.get(hold.token) ?? 0) + 1);
     });
     await new Promise((resolve) => setTimeout(resolve, 1));
@@ -63,7 +63,7 @@ async function main(): Promise<void> {
   await Promise.all(ends);
 }
 
-/** The log is closed: there is nothing more to do. */
+/** Ignores ERR_CLOSED, which is how a worker learns that the program is ending. */
 function ended(error: unknown): void {
   if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
 }

@@ -1,7 +1,7 @@
 /**
- * A whole service on one store: users, sessions, a rate limit, a leaderboard, tags, jobs whose worker may be
- * killed, and metrics. `service.js DIRECTORY PORT` serves until SIGTERM; without arguments it calls itself.
- * Passwords are left out.
+ * A complete service on one store: users, sessions, a rate limit, a leaderboard, tags, jobs and metrics.
+ * `service.js DIRECTORY PORT` serves until SIGTERM. Without arguments, it sends itself some requests and
+ * exits. Passwords are omitted.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -25,11 +25,11 @@ async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Pro
     indexes: { score: (user) => user.score, tag: { each: (user) => user.tags } },
   });
   const sessions = await tango.map<string, string>('sessions');
-  // A crash may forget the last hits, which is better than a sync for every request.
+  // A crash may lose the last hits, which is better than flushing on every request.
   const hits = await tango.map<string, number>('hits', { durability: 'later' });
   const mail = await tango.jobs<string>('mail');
 
-  /** The user, the session and the job: all three or none. */
+  /** Creates the user, the session and the welcome job. It runs in a transaction. */
   function signUp(name: string, tags: string[]): Answer {
     if (users.has(name)) return [409];
     const token = randomUUID();
@@ -77,10 +77,10 @@ async function routesOf(tango: Tango): Promise<(request: IncomingMessage) => Pro
   };
 }
 
-/** In a thread of its own. If that dies, the next one gets its jobs. */
+/** Runs the welcome jobs in a worker thread. If the thread dies, its replacement retries them. */
 async function welcomeUsers(handle: TangoHandle): Promise<void> {
   await using tango = await attach(handle);
-  // After a crash, the last jobs are done again.
+  // After a crash, the most recent jobs run again.
   const mail = await tango.jobs<string>('mail', { durability: 'later' });
   const inboxes = await tango.map<string, string>('inboxes', { durability: 'later' });
   await mail.work((job) =>

@@ -1,4 +1,4 @@
-/** The past is in the log: objects as they were, consistent with each other, and who changed what when. */
+/** Reads consistent snapshots of earlier states, lists the changes between them, and restores a value. */
 import { open } from '../index.ts';
 
 interface Item {
@@ -27,7 +27,7 @@ async function main(): Promise<void> {
   await orders.clear();
   console.log(`now: ${describe([...items])}, ${orders.length} orders`);
 
-  // All objects of one position: what was true together.
+  // All objects of a snapshot show the same log position, so they are consistent with each other.
   const then = await tango.at(evening);
   const itemsThen = await then.map<string, Item>('items');
   console.log(
@@ -36,14 +36,14 @@ async function main(): Promise<void> {
   const atOpening = await (await tango.at(opening)).map<string, Item>('items');
   console.log(`at opening: ${describe([...atOpening])}`);
 
-  // The changes in between, each transaction as one.
+  // List the changes in between. The changes of a transaction arrive together.
   for await (const { position, updates } of tango.changes({ from: opening, to: evening })) {
     console.log(
       `${position}: ${updates.map(({ object, keys }) => `${object} ${keys}`).join(' and ')}`,
     );
   }
 
-  // What was deleted by mistake comes back from the past.
+  // Restore an entry that was deleted by mistake.
   const pear = itemsThen.get('pear');
   if (pear !== undefined) await items.set('pear', pear);
   console.log(`restored: ${describe([...items])}`);

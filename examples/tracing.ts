@@ -1,6 +1,6 @@
 /**
- * One OpenTelemetry trace from a request, through the log, into another thread. Threads share no context, so
- * it travels as it does between services: as text beside the data, here in a job.
+ * One OpenTelemetry trace that follows a request through the log into another thread. Threads do not share
+ * a context, so it is propagated as it is between services: as text next to the data, here in a job.
  *
  * Needs `@opentelemetry/api` and `@opentelemetry/sdk-trace-node`.
  */
@@ -30,7 +30,7 @@ interface Mail {
   readonly trace: Record<string, string>;
 }
 
-// Each thread has a provider of its own. Yours would send its spans to a collector.
+// Each thread has its own provider. A real exporter would send the spans to a collector.
 const exporter: SpanExporter = {
   export(spans, done) {
     spans.forEach(print);
@@ -48,7 +48,7 @@ async function main(): Promise<void> {
   const worker = new Worker(new URL(import.meta.url), { workerData: tango.handle });
   const ended = once(worker, 'exit');
 
-  // The body has the context of the call, however late or often it runs.
+  // The transaction function runs in the caller's context, even if it is delayed or retried.
   const place = (order: string) =>
     tango.transact(() => {
       const headers = {};

@@ -5,7 +5,7 @@ import type * as esm from '../cache-manager.ts' with { 'resolution-mode': 'impor
 export type * from '../cache-manager.ts' with { 'resolution-mode': 'import' };
 
 export declare const store: typeof esm.store;
-// To TypeScript, the Keyv of `require` is another class than that of `import`.
+// TypeScript treats the Keyv from `require` and the Keyv from `import` as different classes.
 export declare function createKeyv(
   ...args: Parameters<typeof esm.createKeyv>
 ): Cache['stores'][number];
