@@ -51,6 +51,13 @@ figures('tells entries, junk, trimmed and open positions apart, as readers see t
   assert.equal(tape.cells[1], { junk: 1 });
 });
 
+figures('shows positions that are only in the file as entries', () => {
+  const memory = emptyLog();
+  for (const unit of [0, 1, 2, 3]) memory.unit(unit).slots.wipe(1);
+  memory.sequencer.raiseWindowMark(2);
+  assert.equal(readTape(memory, new ProjectionMap(FIRST), 3).last, ['entry', 'entry', 'open']);
+});
+
 figures('samples a long log in a fixed number of looks', () => {
   const memory = emptyLog();
   const { cells, last } = readTape(memory, new ProjectionMap(FIRST), 1_000_000);

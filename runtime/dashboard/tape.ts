@@ -54,6 +54,8 @@ function sampled(memory: LogMemory, map: ProjectionMap, start: number, end: numb
 
 /** As a reader sees it: at the last replica of the chain. */
 function placeAt(memory: LogMemory, map: ProjectionMap, position: number): Place {
+  // Positions that are only in the store's file count as entries: the dashboard does not read the file.
+  if (position < memory.sequencer.windowMark()) return 'entry';
   const chain = map.chainOf(position);
   if (chain.length === 0) return 'lost';
   const unit = chain[chain.length - 1];
