@@ -116,9 +116,16 @@ export class KeptStore {
     // Another number of replicas leaves the number of chains, and so the log's capacity, as it is.
     const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
     const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
-    const made = { logBytes: limitOf(shape), storageUnits, replicas, backpointers, entryBytesMax };
-    const given = Object.entries(options).filter(([, value]) => value !== undefined);
-    return { ...made, ...Object.fromEntries(given), directory };
+    // A size of null counts as not given, as it does for a new log.
+    return {
+      ...options,
+      logBytes: options.logBytes ?? limitOf(shape),
+      storageUnits: options.storageUnits ?? storageUnits,
+      replicas: options.replicas ?? replicas,
+      entryBytesMax: options.entryBytesMax ?? entryBytesMax,
+      backpointers,
+      directory,
+    };
   }
 
   /** For a move to etcd: the log has no journal, so the store stays as it is if the move fails. */

@@ -167,7 +167,7 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
       (isOutside ? OUTSIDE_THREADS : 0) +
       checkInteger('actorThreads', threads, 1, ACTOR_THREADS_MAX),
     logBytes: checkBytes('logBytes', options.logBytes ?? Infinity, UNIT_BYTES_MIN, UNIT_BYTES_MAX),
-    historyBytes: checkHistory(options.historyBytes, compactAt),
+    historyBytes: checkHistory(options.historyBytes ?? undefined, compactAt),
     entryBytesMax: checkInteger('entryBytesMax', options.entryBytesMax ?? 64 * 1024, 1, 64 * MIB),
     attachMax: checkInteger('attachMax', options.attachMax ?? usualThreads(cores), 1, ATTACH_MAX),
     holeFillMs: checkInteger('holeFillMs', options.holeFillMs ?? 100, 1, MS_MAX),
@@ -215,7 +215,9 @@ export function checkLink(link: unknown): LinkKind {
 }
 
 function checkBytes(name: string, bytes: number, min: number, max: number): number {
-  return bytes === Infinity ? bytes : checkInteger(name, bytes, min, max);
+  const isInRange = Number.isSafeInteger(bytes) && bytes >= min && bytes <= max;
+  if (isInRange || bytes === Infinity) return bytes;
+  throw invalid(name, bytes, `an integer from ${min} to ${max}, or Infinity`);
 }
 
 function checkHistory(bytes: number | undefined, compactAt: number): number | undefined {
