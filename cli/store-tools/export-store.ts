@@ -1,7 +1,9 @@
 /** Writes all objects of a store as lines of JSON (docs/store-tools.md). */
+import { TangoError } from '../../actors/tango-error.ts';
 import { limitOf } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import type { SharedLog } from '../../runtime/shared-log.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isLocks } from '../../tango-objects/watching/object-info.ts';
 import { count } from '../text/counted-words.ts';
@@ -17,6 +19,8 @@ export interface Exported {
   readonly missing: readonly string[];
   /** Entries in streams of the application's own: no objects, and not exported. */
   readonly otherEntries: number;
+  /** The damage in older history at which the counting of `otherEntries` has stopped. */
+  readonly historyDamage?: TangoError;
 }
 
 /** `write` is called with whole lines. Errors: see withStored. */
@@ -48,12 +52,25 @@ export function exportStore(
         chunk += line;
       }
       await write(chunk);
-      let otherEntries = 0;
-      for await (const { streams } of tango.log.entries()) {
-        if (streams.some((stream) => stream < DIRECTORY_ID)) otherEntries++;
-      }
-      return { objects: objects.length - missing.length, missing, otherEntries };
+      const others = await countOtherEntries(tango.log);
+      return { objects: objects.length - missing.length, missing, ...others };
     },
     { report },
   );
+}
+
+/** Reads all history. The objects do not depend on it, so damage there must not fail the export. */
+async function countOtherEntries(
+  log: SharedLog,
+): Promise<Pick<Exported, 'otherEntries' | 'historyDamage'>> {
+  let otherEntries = 0;
+  try {
+    for await (const { streams } of log.entries()) {
+      if (streams.some((stream) => stream < DIRECTORY_ID)) otherEntries++;
+    }
+  } catch (error) {
+    if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;
+    return { otherEntries, historyDamage: error };
+  }
+  return { otherEntries };
 }

@@ -70,7 +70,7 @@ limits('import and verify report their progress', async () => {
   assert.match(String(texts.at(-1)), /^reading the store, [\d.]+ [kM]B so far$/);
 });
 
-limits('verify finds damage in old history, which opening does not read', async () => {
+limits('damage in old history fails verify, but not inspect or export', async () => {
   const directory = join(folder, 'history');
   {
     await using tango = await open({ directory, durability: 'later' });
@@ -88,6 +88,10 @@ limits('verify finds damage in old history, which opening does not read', async 
   bytes[damagedAt] ^= 1;
   writeFileSync(path, bytes);
   assert.is((await inspectStore(directory)).objects?.length, 1);
+  let text = '';
+  const exported = await exportStore(directory, async (lines) => void (text += lines));
+  assert.match(text, 'value 299 ');
+  assert.equal([exported.missing, exported.historyDamage?.code], [[], 'ERR_CORRUPT']);
   const error = await verifyStore(directory).catch((error) => error);
   assert.is(error.code, 'ERR_CORRUPT');
   const offset = Number(/file=log, offset=(\d+)$/.exec(error.message)?.[1]);

@@ -68,11 +68,15 @@ function exportCommand(onExit: (code: number) => void): Command {
         // On a terminal, the progress line would overwrite the exported lines.
         const isOnTerminal = isStandard(file) && process.stdout.isTTY;
         const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
-        const { objects, missing, otherEntries } = exported;
+        const { objects, missing, otherEntries, historyDamage } = exported;
         for (const one of missing) console.error(`not exported: ${one}`);
         if (otherEntries > 0) {
           const entries = count(otherEntries, 'entry', 'entries');
           console.error(`not exported: ${entries} in streams of log.append, which are no objects`);
+        }
+        if (historyDamage !== undefined) {
+          const text = 'entries of log.append were counted only up to damage in older history';
+          console.error(`warning: ${text}: ${historyDamage.message}`);
         }
         if (!isStandard(file)) print(`exported ${count(objects, 'object')} to ${file}`);
         if (missing.length > 0) onExit(1);
