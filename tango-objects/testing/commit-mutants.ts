@@ -197,7 +197,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a position in the history is judged by the recent checkpoints alone',
     file: 'runtime/objects/playback/checkpoints-in-log',
-    edits: [['return isEnough ? recent :', 'return true ? recent :']],
+    edits: [['if (isEnough)', 'if (true)']],
     seenBy: [CHECKPOINTS, 'by the checkpoints of their time'],
   },
   {

@@ -1,8 +1,8 @@
 /** Trims the log: by the rule for history, and for `tango.forget`. */
-import { TangoError } from '../../../actors/tango-error.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { CheckpointTable, PlacedVerdicts } from '../base/checkpoint-table.ts';
 import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';
+import { damagedPosition } from '../records/entry-loader.ts';
 import { type Position, type Procedure, trimPrefix } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import { replacedBy, replacedTo } from './replaced-range.ts';
@@ -124,8 +124,4 @@ export class HistoryTrimmer {
       }
     }
   }
-}
-
-function damagedPosition(error: unknown): Position | undefined {
-  return error instanceof TangoError && error.code === 'ERR_CORRUPT' ? error.position : undefined;
 }

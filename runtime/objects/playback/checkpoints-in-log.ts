@@ -6,11 +6,24 @@ import {
   type Section,
 } from '../base/checkpoint-index.ts';
 import { CheckpointTable, type PlacedVerdicts } from '../base/checkpoint-table.ts';
-import { type EntryLoader, isTrimmedError, trimmedError } from '../records/entry-loader.ts';
+import {
+  damagedPosition,
+  type EntryLoader,
+  isTrimmedError,
+  trimmedError,
+} from '../records/entry-loader.ts';
 import { wholeRecords } from '../records/large-record.ts';
-import { type LogClient, type Position, type Procedure, StreamReader } from '../records/log.ts';
+import {
+  type LogClient,
+  type Position,
+  type Procedure,
+  StreamReader,
+  Turns,
+} from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
+
+const CHECKPOINT_STREAM = new Set([CHECKPOINTS_ID]);
 
 export type Sections = ReadonlyMap<ObjectId, Section>;
 
@@ -85,7 +98,39 @@ export function* checkpointsInLog(
   const start = usage.stateStart();
   const isEnough =
     start <= sequencer.trimMark() || (recent.furthest(position)?.limit ?? -1) >= start;
-  return isEnough ? recent : yield* found.all.from(client, loader, () => 0);
+  if (isEnough) return recent;
+  try {
+    return yield* found.all.from(client, loader, () => 0);
+  } catch (error) {
+    if (damagedPosition(error) === undefined) throw error;
+    // The damage may be far from `position`, in a part of the history that this reader does not need.
+    const nearest = yield* unlessTrimmed(scanForCheckpoints(client, loader, position));
+    if (nearest === undefined) throw error;
+    return nearest;
+  }
+}
+
+/**
+ * Finds the last checkpoint below `end`, and any others down to its limit, by reading backwards instead of
+ * following backpointers from the tail. Throws ERR_TRIMMED, or ERR_CORRUPT if that range is damaged.
+ */
+function* scanForCheckpoints(
+  client: LogClient,
+  loader: EntryLoader,
+  end: Position,
+): Procedure<CheckpointTable> {
+  const table = new CheckpointTable();
+  const turns = new Turns(client.context, Turns.SHORT_STEPS);
+  let lowest: Position = 0;
+  for (let position = Math.min(end, client.tail()) - 1; position >= lowest; position--) {
+    if (turns.isOver()) yield* turns.next();
+    const index = yield* indexAt(loader, position);
+    if (index === undefined) continue;
+    const verdicts = decodeVerdicts(index, position);
+    table.add({ ...verdicts, position });
+    lowest = Math.max(lowest, verdicts.limit);
+  }
+  return table;
 }
 
 /** The checkpoint that covers most of the log; undefined: there is none. */
@@ -99,7 +144,7 @@ export function* newestCheckpoint(
 
 /** The encoded index in the record at `position`; undefined: there is none. Throws ERR_TRIMMED. */
 function* indexAt(loader: EntryLoader, position: Position): Procedure<Uint8Array | undefined> {
-  const batch = yield* loader.load(position);
+  const batch = yield* loader.load(position, CHECKPOINT_STREAM);
   if (typeof batch === 'string') return undefined;
   const records = yield* wholeRecords(loader, batch.records, 0);
   return records.find((record) => record.kind === RecordKind.CHECKPOINT)?.index;

@@ -1,4 +1,6 @@
 /** Where the log has entries of some streams, for a pass that may be far behind. */
+
+import { damagedPosition } from '../records/entry-loader.ts';
 import {
   type LogClient,
   type Position,
@@ -31,7 +33,10 @@ export class ObjectStreams extends Map<StreamId, number> {
   }
 }
 
-/** Where `streams` have entries in [from, limit), ascending; undefined: in more than `most` places. */
+/**
+ * Where `streams` have entries in [from, limit), ascending. Returns undefined if there are more than `most`,
+ * or if the backpointers lead through a damaged part of the file above `limit`.
+ */
 export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
@@ -42,7 +47,12 @@ export function* positionsOf(
   const positions = new Set<Position>();
   for (const stream of [...streams.keys()]) {
     const reader = new StreamReader(client, stream, from);
-    if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
+    try {
+      if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
+    } catch (error) {
+      if ((damagedPosition(error) ?? -1) >= limit) return undefined;
+      throw error;
+    }
     for (const position of reader.takeKnown(limit)) positions.add(position);
   }
   return [...positions].sort((a, b) => a - b);

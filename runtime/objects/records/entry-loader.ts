@@ -145,6 +145,11 @@ export function recordsOf(batch: LoadedBatch): number {
   return typeof batch === 'object' ? Math.max(1, batch.records.length) : 1;
 }
 
+/** The position that an ERR_CORRUPT names; undefined for any other error. */
+export function damagedPosition(error: unknown): Position | undefined {
+  return error instanceof TangoError && error.code === 'ERR_CORRUPT' ? error.position : undefined;
+}
+
 export function trimmedError(position: Position): TangoError {
   const text = `a part of the log that objects need was trimmed: position=${position}`;
   return new TangoError('ERR_TRIMMED', text, { position });
