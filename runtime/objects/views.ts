@@ -202,6 +202,7 @@ export class Views {
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
+        this.compaction.marked();
         // A thread compares its own marks itself.
         if (writer !== client.incarnation) this.#digests.marked(position + 1);
       },

@@ -12,7 +12,6 @@ import { nominalBytes } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../actors/tango-error.ts';
 import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
-import type { Player } from '../base/player.ts';
 import {
   describeSizes,
   type Position,
@@ -102,12 +101,19 @@ export class Compaction {
     return this.#writer.incarnation !== 0 || this.#context.checkpointer.turns.isElsewhere;
   }
 
+  marked(): void {
+    this.#garbage.marked();
+  }
+
   checkpointed(index: CheckpointIndex): void {
     this.#garbage.checkpointed(index);
   }
 
-  opened(object: ObjectId, player: Player): void {
-    this.#garbage.opened(object, player);
+  /** See LogGarbage.opened(). */
+  opened(object: ObjectId, count: number): void {
+    this.#garbage.opened(object, count);
+    // The new view may have played removals although the thread's position is unchanged.
+    this.#tended.position = -1;
   }
 
   /** Call after a change: whether run() should be called. Checks the rules only now and then. */

@@ -1,6 +1,5 @@
 /** Estimates what the next checkpoint would cost, and how much of the log it would replace for that. */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
-import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
@@ -24,14 +23,22 @@ const NONE: Last = { limit: 0, start: 0, cost: 0, relocated: 0, dataBytes: 0 };
 export class LogGarbage {
   readonly #world: CheckpointWorld;
   #last = NONE;
-  /** The size of each state in the last checkpoint, and the number of elements that its view had since. */
+  /** The size of each state in the last checkpoint, and about how many elements the state has. */
   #sizes = new Map<ObjectId, number>();
-  readonly #counts = new Map<ObjectId, number>();
+  #counts = new Map<ObjectId, number>();
+  /** The element counts at the mark of the checkpoint that is being written. */
+  #countsAtMark = new Map<ObjectId, number>();
   /** The share of the last checkpoint's data that seems to be left. */
   #remaining = 1;
 
   constructor(world: CheckpointWorld) {
     this.#world = world;
+  }
+
+  /** A checkpoint stores the states at its mark. They may shrink before its record is appended. */
+  marked(): void {
+    this.#countsAtMark = new Map();
+    this.#addCounts(this.#countsAtMark);
   }
 
   checkpointed({ sections, limit, relocated }: CheckpointIndex): void {
@@ -50,13 +57,22 @@ export class LogGarbage {
       dataBytes,
     };
     this.#remaining = 1;
-    this.#counts.clear();
-    for (const [object, player] of this.#world.playback.players) this.opened(object, player);
+    [this.#counts, this.#countsAtMark] = [this.#countsAtMark, new Map()];
+    // A view that has skipped the mark has no count yet.
+    this.#addCounts(this.#counts);
   }
 
-  opened(object: ObjectId, player: Player): void {
-    const count = player.count?.();
-    if (count) this.#counts.set(object, count);
+  /** `count`: the number of elements in the state from which a new view of the object has started. */
+  opened(object: ObjectId, count: number): void {
+    if (count > 0) this.#counts.set(object, count);
+  }
+
+  /** Raises each count to the current number of elements in the object's view. */
+  #addCounts(counts: Map<ObjectId, number>): void {
+    for (const [object, player] of this.#world.playback.players) {
+      const count = player.count?.() ?? 0;
+      if (count > (counts.get(object) ?? 0)) counts.set(object, count);
+    }
   }
 
   /** Compares the number of elements in each view with that at the last checkpoint. Takes O(objects). */
@@ -65,7 +81,9 @@ export class LogGarbage {
     let [before, now] = [0, 0];
     for (const [object, bytes] of this.#sizes) {
       const [player, count] = [playback.players.get(object), this.#counts.get(object)];
-      const isDropped = player === undefined && directory.objectOf(object) === undefined;
+      const isDropped =
+        player === undefined &&
+        (directory.dropped.has(object) || directory.objectOf(object) === undefined);
       const share = count === undefined ? 1 : Math.min(1, (player?.count?.() ?? count) / count);
       before += bytes;
       now += isDropped ? 0 : bytes * share;

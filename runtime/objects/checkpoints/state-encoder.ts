@@ -15,7 +15,10 @@ export interface CheckpointWorld extends ThreadContext {
     detached(object: ObjectId): Player;
     recorded(object: ObjectId): Player;
   };
-  readonly directory: { objectOf(object: ObjectId): { readonly refers?: true } | undefined };
+  readonly directory: {
+    readonly dropped: ReadonlyMap<ObjectId, unknown>;
+    objectOf(object: ObjectId): { readonly refers?: true } | undefined;
+  };
   /** The lowest position that some living thread needs. */
   readonly lowestHold: () => number;
 }

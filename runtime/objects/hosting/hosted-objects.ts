@@ -152,7 +152,7 @@ export class HostedObjects {
     const known = this.byId.get(entry.id);
     if (known !== undefined) return sameObject(known, type, options);
     const { id, since } = entry;
-    const { object, player } = await this.#replayed(type, { id, name, options }, since);
+    const { object, player, count } = await this.#replayed(type, { id, name, options }, since);
     // The object was dropped meanwhile: its name stands for another one, or for none.
     if (directory.entries.get(name)?.id !== id) {
       this.#world.playback.unhost(id);
@@ -161,27 +161,32 @@ export class HostedObjects {
     }
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
-    this.#world.compaction.opened(id, player);
+    this.#world.compaction.opened(id, count);
     // What was written meanwhile is played in turns, not at once by the first read. That read reports errors.
     await this.#catchUp().catch(() => {});
     return object;
   }
 
-  /** Makes a view of the object, at the position of all others. */
+  /**
+   * Makes a view of the object, at the position of all others. `count` is its number of elements in the
+   * checkpoint that it has started from, or its current number if that is higher.
+   */
   async #replayed<O>(
     type: ObjectType<O>,
     entry: ObjectEntry,
     since: Position,
-  ): Promise<NewObject<O>> {
+  ): Promise<NewObject<O> & { count: number }> {
     const { client, playback, run, sync, bind } = this.#world;
     for (;;) {
       const past = new Playback(client);
       const { position } = playback;
       const { object, player } = newObject(type, (host) => bind(entry, host));
       past.host(entry.id, player);
+      let restoredCount = 0;
       try {
         await run(past.begin(position, since));
         await run(this.#ask(past));
+        restoredCount = player.count?.() ?? 0;
         // A pass under way would skip the entries of an object that it does not know.
         while (past.position < playback.position || playback.isOccupied) {
           if (playback.isOccupied) await run(pause(HOST_PAUSE_MS));
@@ -196,7 +201,7 @@ export class HostedObjects {
         continue;
       }
       playback.host(entry.id, player);
-      return { object, player };
+      return { object, player, count: Math.max(restoredCount, player.count?.() ?? 0) };
     }
   }
 
