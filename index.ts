@@ -17,6 +17,7 @@ export type { EntriesOptions } from './runtime/entries.ts';
 export type { LinkKind } from './runtime/log/client-options.ts';
 export type { Durability, ObjectOptions } from './runtime/log/durability.ts';
 export type { TangoEvents } from './runtime/log/events.ts';
+export type { FeedIterable } from './runtime/log/feed.ts';
 export type {
   DataEntry,
   JunkEntry,

@@ -2,7 +2,7 @@
 import { TangoError } from '../actors/tango-error.ts';
 import { nextTurn } from './log/abort.ts';
 import { checkKeys, checkPosition, checkSignal, checkStreams, invalid } from './log/arguments.ts';
-import { type FeedSource, feedIterable, type Reach } from './log/feed.ts';
+import { type FeedIterable, type FeedSource, feedIterable, type Reach } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
 import type { Procedure } from './log/procedure.ts';
@@ -25,7 +25,7 @@ export interface EntriesOptions {
 const KEYS = ['from', 'to', 'streams', 'live', 'signal'];
 
 /** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
-export function readEntries(access: LogAccess, options: EntriesOptions): AsyncIterable<DataEntry> {
+export function readEntries(access: LogAccess, options: EntriesOptions): FeedIterable<DataEntry> {
   checkKeys('entries', options, KEYS);
   const { from, to, live = false } = options;
   if (from !== undefined) checkPosition(from, 'from');

@@ -15,6 +15,7 @@ import {
   invalid,
 } from './log/arguments.ts';
 import { trimBelow, trimEntry } from './log/asked-trim.ts';
+import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import {
   type DataEntry,
@@ -236,7 +237,7 @@ export class SharedLog {
    * ERR_TIMEOUT, and with ERR_CLOSED unless it is live; wrong options throw at once. Each iterator
    * starts from the beginning. A live iteration that waits keeps the thread alive.
    */
-  entries(options: EntriesOptions = {}): AsyncIterable<DataEntry> {
+  entries(options: EntriesOptions = {}): FeedIterable<DataEntry> {
     this.#gate.check();
     const access: LogAccess = {
       client: this.#link.client,

@@ -9,6 +9,7 @@ import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashb
 import { asSignal, checkFunction, checkInteger, checkKeys } from './log/arguments.ts';
 import { flushBeforeLeaving } from './log/closing.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
+import type { FeedIterable } from './log/feed.ts';
 import { untilKept } from './log/kept.ts';
 import { isJournalMissing } from './log/membership.ts';
 import { OpenGate } from './log/open-gate.ts';
@@ -196,7 +197,7 @@ export class Tango implements AsyncDisposable {
    * its objects that were not delivered, or may have: never a gap, and what becomes of other objects does no
    * harm; ERR_ABORTED, ERR_TIMEOUT, and ERR_CLOSED before it has reached `to`; wrong options throw at once.
    */
-  changes(options: ChangesOptions = {}): AsyncIterable<Change> {
+  changes(options: ChangesOptions = {}): FeedIterable<Change> {
     return readChanges(this.#views, options);
   }
 

@@ -4,6 +4,7 @@ import { keepName, TangoError } from '../actors/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import { checkKeys, invalid } from '../runtime/log/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
+import type { FeedIterable } from '../runtime/log/feed.ts';
 import { inTurns, takeTurns } from '../runtime/log/turns.ts';
 import { checkName, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
@@ -272,8 +273,8 @@ export class Tango extends TangoOfLog {
   }
 
   /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */
-  override changes<O = unknown>(options?: ChangesOptions): AsyncIterable<Change<O>> {
-    return super.changes(options) as AsyncIterable<Change<O>>;
+  override changes<O = unknown>(options?: ChangesOptions): FeedIterable<Change<O>> {
+    return super.changes(options) as FeedIterable<Change<O>>;
   }
 
   override async at(position: number): Promise<TangoSnapshot> {

@@ -40,21 +40,41 @@ export interface FeedBounds {
   readonly checkOpen: () => void;
 }
 
+/** The result of `tango.changes()` and `log.entries()`. Each iterator starts from the beginning. */
+export interface FeedIterable<T> extends AsyncIterable<T> {
+  /** Ends all iterators, including waiting and future ones, and lets the log be trimmed past them. */
+  return(): Promise<IteratorReturnResult<undefined>>;
+}
+
 /** An iterable whose iterators are feeds. It pins the log from `from` on until the first feed takes over. */
 export function feedIterable<T>(
   client: LogClient,
   bounds: FeedBounds,
   from: Position,
   newSource: () => FeedSource<T>,
-): AsyncIterable<T> {
+): FeedIterable<T> {
+  // Weak references, so that an abandoned iterator can be garbage-collected, which releases its pin.
+  let feeds: WeakRef<Feed<T>>[] = [];
+  let hasEnded = false;
   // The function owns the pin, since a caller may keep it without the iterable.
   const newFeed = (): Feed<T> => {
     const feed = new Feed(client, bounds, newSource());
     pin.release();
+    feeds = feeds.filter((one) => one.deref()?.hasEnded === false);
+    feeds.push(new WeakRef(feed));
+    if (hasEnded) void feed.return();
     return feed;
   };
   const pin = pinLog(client, newFeed, from, bounds.signal);
-  return { [Symbol.asyncIterator]: newFeed };
+  return {
+    [Symbol.asyncIterator]: newFeed,
+    async return() {
+      hasEnded = true;
+      pin.release();
+      await Promise.all(feeds.map((one) => one.deref()?.return()));
+      return { done: true, value: undefined };
+    },
+  };
 }
 
 export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
@@ -75,6 +95,10 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#bounds = bounds;
     this.#source = source;
     this.#pin = pinLog(client, this, source.position, bounds.signal);
+  }
+
+  get hasEnded(): boolean {
+    return this.#reach.limit < 0;
   }
 
   next(): Promise<IteratorResult<T, undefined>> {

@@ -14,6 +14,7 @@ import {
   checkKeys,
   checkPosition,
   checkSignal,
+  type FeedIterable,
   type FeedSource,
   feedIterable,
   invalid,
@@ -87,7 +88,7 @@ export interface PastWorld extends HostingWorld {
 const KEYS = ['objects', 'from', 'to', 'signal'];
 
 /** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
-export function readChanges(world: PastWorld, options: ChangesOptions): AsyncIterable<Change> {
+export function readChanges(world: PastWorld, options: ChangesOptions): FeedIterable<Change> {
   world.gate.check();
   checkKeys('changes', options, KEYS);
   const { client, gate } = world;

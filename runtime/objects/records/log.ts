@@ -14,7 +14,7 @@ export { isRefusedByDisk } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
-export { type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
+export { type FeedIterable, type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
 export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/kept.ts';
 export { Line } from '../../log/line.ts';
 export type { LogClient } from '../../log/log-client.ts';
