@@ -10,7 +10,7 @@ import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { Tango } from '../tango.ts';
 import { chosen } from './chosen-cases.ts';
 import { collectGarbage } from './heap-bytes.ts';
-import { codeOf, OpenedLogs } from './opened-logs.ts';
+import { codeOf, OpenedLogs, viewsOf } from './opened-logs.ts';
 
 const MIB = 2 ** 20;
 const DEADLINE_MS = 30_000;
@@ -222,6 +222,45 @@ history('abandoned feeds and snapshots stop pinning once they are garbage-collec
   await untilTrimmed(tango, position, collectGarbage);
 });
 
+history(
+  'return() ends the iterators of a feed, and unpins a feed that was never read',
+  async () => {
+    const tango = await logs.open();
+    await churn(tango);
+    const position = await tango.sync();
+    const newFeeds = () => [tango.changes(), tango.log.entries({ from: position, live: true })];
+    const [unread, read] = [newFeeds(), newFeeds()];
+    const waiting = read.map((feed) => feed[Symbol.asyncIterator]().next());
+    for (const feed of [...read, ...unread]) await feed.return();
+    for (const next of waiting) assert.is((await next).done, true);
+    await churn(tango);
+    await untilTrimmed(tango, position);
+    for (const feed of unread) assert.is((await feed[Symbol.asyncIterator]().next()).done, true);
+  },
+);
+
+for (const removal of ['clear', 'drop']) {
+  history(`a ${removal} during a checkpoint makes the next one due`, async () => {
+    const tango = await logs.open();
+    const map = await tango.map<number, string>('large');
+    for (let key = 0; key < 600; key++) await map.set(key, 'x'.repeat(10_000));
+    await tango.checkpoint();
+    // Removes the data as soon as the next checkpoint has frozen the map at its mark.
+    const { checkpointer } = viewsOf(tango);
+    const marked = checkpointer.marked;
+    const removed = new Promise((resolve) => {
+      checkpointer.marked = (...values) => {
+        checkpointer.marked = marked;
+        checkpointer.marked(...values);
+        queueMicrotask(() => resolve(removal === 'clear' ? map.clear() : tango.drop('large')));
+      };
+    });
+    const covered = await tango.checkpoint();
+    await removed;
+    await untilTrimmed(tango, covered);
+  });
+}
+
 history('an object of a snapshot keeps the pin of an abandoned snapshot', async () => {
   const tango = await logs.open();
   const values = await tango.map<string, string>('values', { values: 'log' });
@@ -325,7 +364,7 @@ history('in a cluster, a process keeps its copy for its pins while another one t
 });
 
 history('bad values are refused, with the name of the option', async () => {
-  const bad = [-1, 0.5, Number.NaN, -Infinity, '0', null, 1n].map((historyBytes) => ({
+  const bad = [-1, 0.5, Number.NaN, -Infinity, '0', 1n].map((historyBytes) => ({
     historyBytes,
   }));
   for (const options of [...bad, { historyBytes: 0, compaction: false }]) {
@@ -333,6 +372,15 @@ history('bad values are refused, with the name of the option', async () => {
     assert.is(error.code, 'ERR_INVALID_ARGUMENT', String(options.historyBytes));
     assert.match(error.message, 'historyBytes');
   }
+});
+
+history('range errors mention Infinity, and null selects the default', async () => {
+  for (const name of ['historyBytes', 'logBytes']) {
+    const error = await logs.openWithThreads({ [name]: -1 }).catch((error) => error);
+    assert.match(error.message, `, or Infinity: ${name}=-1`);
+  }
+  const tango = await logs.open({ historyBytes: null as never });
+  assert.is(viewsOf(tango).client.memory.sizes.historyBytes, undefined);
 });
 
 history.run();

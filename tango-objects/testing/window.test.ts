@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -192,6 +193,52 @@ window('damage in old history is reported when it is read, and is trimmed away',
   assert.is((await tango.log.read(steps[60] - 1)).kind, 'trimmed');
   tango = await reopen(tango);
   assert.is((await positionsOf(tango)).at(-1), steps.at(-1));
+});
+
+window('a damaged checkpoint record affects only the history that depends on it', async () => {
+  let tango = await openStore();
+  const steps: number[] = [];
+  for (let round = 0; round < 6; round++) {
+    await writeHistory(tango, 50, steps);
+    await (await tango.counter('rounds')).add(1);
+    await tango.checkpoint();
+  }
+  await tango.close();
+  // Without its first header the whole segment is lost. It holds the third checkpoint.
+  const bytes = readFileSync(storeFile());
+  const start = placeOf(0, 0);
+  const offset = bytes.indexOf('<entry 149>');
+  bytes[offset - ((offset - start) % (2 * MIB)) + 20] ^= 0xff;
+  writeFileSync(storeFile(), bytes);
+  tango = await openStore();
+  for (const i of [10, 70, 220, 280]) {
+    const snapshot = await tango.at(steps[i]);
+    assertBytes((await snapshot.register<Uint8Array>('value')).get(), `value ${i}`);
+    assert.is((await snapshot.counter('rounds')).value, Math.floor(i / 50));
+    let count = 0;
+    for await (const _ of tango.changes({ from: steps[i], to: steps[i + 5] })) count++;
+    assert.is(count, 5);
+  }
+  assert.is((await tango.at(steps[151]).catch((error) => error)).code, 'ERR_CORRUPT');
+});
+
+window('a reopened store notices that the data of its last checkpoint was removed', async () => {
+  let tango = await openStore({ compaction: false });
+  const map = await tango.map<number, Uint8Array>('large');
+  for (let key = 0; key < 250; key++) await map.set(key, new Uint8Array(bytesOf('value')));
+  const covered = await tango.checkpoint();
+  await map.clear();
+  tango = await reopen(tango, { historyBytes: 0 });
+  await tango.map('large');
+  for (let waits = 0; (await tango.log.read(covered)).kind !== 'trimmed'; waits++) {
+    assert.ok(waits < 1000, 'the checkpoint is trimmed');
+    await sleep(20);
+  }
+});
+
+window('logBytes: null leaves the remembered limit in place', async () => {
+  const tango = await reopen(await openStore({ logBytes: 8 * MIB }), { logBytes: null as never });
+  assert.is(viewsOf(tango).client.memory.usage.limit(), 8 * MIB);
 });
 
 window('log.trimPrefix removes damaged entries of the application', async () => {
