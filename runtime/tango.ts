@@ -23,8 +23,7 @@ import type {
   AsyncBodyRefused,
   TransactOptions,
 } from './objects/changes/transact-options.ts';
-import type { Change, ChangesOptions } from './objects/history/change-feed.ts';
-import { readChanges } from './objects/history/change-feed.ts';
+import { type Change, type ChangesOptions, readChanges } from './objects/history/change-feed.ts';
 import type { ObjectsAt } from './objects/history/history.ts';
 import { Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
