@@ -137,7 +137,10 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
   {
     what: 'a slow journal is terminated when the log is closed',
     file: 'actors/actor-system',
-    edits: [['mayTerminate && worker.terminate()', 'worker.terminate()']],
+    edits: [
+      ['await journal?.control.stop()', 'void journal?.control.stop()'],
+      ['mayTerminate && worker.terminate()', 'worker.terminate()'],
+    ],
     seenBy: [CLOSING, /FAIL/, { CASE: 'takes seconds' }],
   },
   {
