@@ -8,6 +8,7 @@ import { apart } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashboard.ts';
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
+import type { FeedIterable } from './log/feed.ts';
 import { OpenGate } from './log/open-gate.ts';
 import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
@@ -175,7 +176,7 @@ export class Tango implements AsyncDisposable {
    * its objects that were not delivered, or may have: never a gap, and what becomes of other objects does no
    * harm; ERR_ABORTED, ERR_TIMEOUT, and ERR_CLOSED before it has reached `to`; wrong options throw at once.
    */
-  changes(options: ChangesOptions = {}): AsyncIterable<Change> {
+  changes(options: ChangesOptions = {}): FeedIterable<Change> {
     return readChanges(this.#views, options);
   }
 

@@ -5,6 +5,7 @@ import { refuseDeno } from '../common/other-runtimes.ts';
 import { keepName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
+import type { FeedIterable } from '../runtime/log/feed.ts';
 import { inTurns, runInTurns } from '../runtime/log/turns.ts';
 import { checkName } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
@@ -260,8 +261,8 @@ export class Tango extends TangoOfLog {
   }
 
   /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */
-  override changes<O = unknown>(options?: ChangesOptions): AsyncIterable<Change<O>> {
-    return super.changes(options) as AsyncIterable<Change<O>>;
+  override changes<O = unknown>(options?: ChangesOptions): FeedIterable<Change<O>> {
+    return super.changes(options) as FeedIterable<Change<O>>;
   }
 
   override async at(position: number): Promise<TangoSnapshot> {

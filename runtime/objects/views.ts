@@ -206,6 +206,7 @@ export class Views {
           this.link.kick();
         }
         if (!isOfCheckpoint(mark)) return;
+        this.compaction.marked();
         // Digests are compared only at the marks of other threads; a writer compares at its own marks
         // itself.
         if (writer !== client.incarnation) this.#digests.marked(position + 1);

@@ -12,7 +12,6 @@
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { UsageMoment } from '../../../shared-memory/log-usage.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
-import type { Player } from '../base/player.ts';
 import {
   type Position,
   type Procedure,
@@ -97,12 +96,19 @@ export class Compaction {
     return this.#writer.incarnation !== 0 || this.#context.checkpointer.turns.isElsewhere;
   }
 
+  marked(): void {
+    this.#garbage.marked();
+  }
+
   checkpointed(index: CheckpointIndex): void {
     this.#garbage.checkpointed(index);
   }
 
-  opened(object: ObjectId, player: Player): void {
-    this.#garbage.opened(object, player);
+  /** See LogGarbage.opened(). */
+  opened(object: ObjectId, count: number): void {
+    this.#garbage.opened(object, count);
+    // The new view may have played removals although the thread's position is unchanged.
+    this.#tended.position = -1;
   }
 
   /**

@@ -15,7 +15,10 @@ export interface CheckpointContext extends ThreadContext {
     detached(object: ObjectId): Player;
     recorded(object: ObjectId): Player;
   };
-  readonly directory: { objectOf(object: ObjectId): { readonly refers?: true } | undefined };
+  readonly directory: {
+    readonly dropped: ReadonlyMap<ObjectId, unknown>;
+    objectOf(object: ObjectId): { readonly refers?: true } | undefined;
+  };
   /** Returns the lowest position that any live thread holds. */
   readonly lowestHold: () => number;
 }

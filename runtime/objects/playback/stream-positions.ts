@@ -1,4 +1,6 @@
 /** Finds and counts the entries of a set of streams, for a playback that may be far behind. */
+
+import { damagedPosition } from '../records/entry-loader.ts';
 import {
   type LogClient,
   type Position,
@@ -41,7 +43,10 @@ export class ObjectStreams extends Map<StreamId, number> {
   }
 }
 
-/** Returns the positions of `streams` in the range, ascending, or undefined if there are more than `most`. */
+/**
+ * Where `streams` have entries in [from, limit), ascending. Returns undefined if there are more than `most`,
+ * or if the backpointers lead through a damaged part of the file above `limit`.
+ */
 export function* positionsOf(
   client: LogClient,
   streams: ObjectStreams,
@@ -51,7 +56,12 @@ export function* positionsOf(
   const positions = new Set<Position>();
   for (const stream of [...streams.keys()]) {
     const reader = new StreamReader(client, stream, from);
-    if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
+    try {
+      if (!(yield* reader.syncUpTo(most - positions.size))) return undefined;
+    } catch (error) {
+      if ((damagedPosition(error) ?? -1) >= limit) return undefined;
+      throw error;
+    }
     for (const position of reader.takeKnown(limit)) positions.add(position);
   }
   return [...positions].sort((a, b) => a - b);

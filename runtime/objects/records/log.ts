@@ -16,7 +16,7 @@ export { checkDurability, commitIn, type Durability, durabilityIn } from '../../
 export { type KeptResults, untilRefused, untilTrimsKept } from '../../log/durable-results.ts';
 export { beginWait } from '../../log/endless-waits.ts';
 export { publish } from '../../log/events.ts';
-export { type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
+export { type FeedIterable, type FeedSource, feedIterable, type Reach } from '../../log/feed.ts';
 export type { LogClient } from '../../log/log-client.ts';
 export type { Position, StreamId } from '../../log/log-entry.ts';
 export { describeSizes } from '../../log/log-space.ts';
