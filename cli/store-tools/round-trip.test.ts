@@ -253,7 +253,7 @@ roundTrip('objects of every class are as they were, and go on', async () => {
   assert.is(objects, 15, 'all but the one that cannot be exported');
   assert.is(otherEntries, 1);
   assert.is(missing.length, 1);
-  assert.match(missing[0], /^"places" \(places\): its class keeps places in the log/);
+  assert.match(missing[0], /^"places" \(places\): the object refers to log positions/);
 });
 
 async function checkElements(tango: Tango): Promise<void> {
@@ -411,7 +411,7 @@ const REFUSED = [
   [
     'a property with a typing error',
     '{"object":"m","class":"map","key":1,"valeu":2}',
-    'line 1: this line has no "valeu": did you mean value?',
+    'line 1: unknown field "valeu": did you mean value?',
   ],
   ['a missing property', '{"object":"m","class":"map","key":1}', 'line 1: "value" is missing'],
   [
@@ -437,7 +437,7 @@ const REFUSED = [
   [
     'a node before its parent',
     '{"object":"n","class":"namespace","path":"/a/b"}',
-    'line 1: its parent comes first',
+    'line 1: the parent of this node must come first',
   ],
   [
     'an entry before its ledger',

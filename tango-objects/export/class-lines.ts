@@ -1,5 +1,6 @@
 /**
- * How the objects of a class are written as lines, and made from them again (docs/operations/store-tools.md).
+ * The interfaces through which each object type is exported as lines and imported again
+ * (docs/operations/store-tools.md).
  */
 import { nearestWord } from '../../common/arguments.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
@@ -7,7 +8,7 @@ import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
 
-/** What a line says beside `object` and `class`, as values. */
+/** The decoded properties of a line, apart from `object` and `class`. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export type LineSource = Iterable<Fields> | AsyncIterable<Fields>;
@@ -15,31 +16,37 @@ export type LineSource = Iterable<Fields> | AsyncIterable<Fields>;
 /** Returned for an entry that is left out because its deadline has passed. */
 export const EXPIRED = Symbol('expired');
 
-/** An object that is imported. */
+/** Receives the lines of one object during an import. */
 export interface NewObject {
   /**
-   * Takes a line that has fields. Settles once it is in the log, or returns EXPIRED. Throws, or rejects
-   * with, what is wrong. `nowMs` is the time since 1970.
+   * Imports one line. The result settles once the change is in the log, or is EXPIRED. Throws or rejects if
+   * the line is invalid.
+   *
+   * @param nowMs The current time in milliseconds since 1970.
    */
   take(fields: Fields, nowMs: number): unknown;
-  /** There are no more lines. */
+  /** Called after the object's last line. */
   end?(): void;
 }
 
-/** Objects as they are at one position. */
+/** Provides the state of objects at one log position. */
 export type ObjectSource = Pick<Snapshot, 'replayed' | 'recorded'>;
 
+/** Inspects, exports and imports the objects of one class. */
 export interface ClassLines {
-  /** Of the views that are read; missing: the class is not known here. */
+  /** The type of the views that are read. Absent for an application's own class. */
   readonly type?: ObjectType<unknown>;
-  /** How many elements it has, and the bytes of its state in a checkpoint; undefined: that is unknown. */
+  /**
+   * Returns the object's element count and its size in a checkpoint. Either is undefined if it is unknown.
+   */
   look(at: Snapshot, object: NamedObject): Promise<Record<'count' | 'bytes', number | undefined>>;
-  /** Without any lines, the object is empty. */
+  /** Returns the object's lines. An empty object has no lines. */
   read(at: ObjectSource, object: NamedObject): Promise<LineSource>;
+  /** Creates an object, and returns the receiver of its lines. */
   begin(tango: Tango, name: string): Promise<NewObject>;
 }
 
-/** A line that cannot be imported: the message says why. */
+/** Thrown for a line that cannot be imported. The message gives the reason. */
 export class LineError extends Error {}
 
 /** The line format of one built-in type: `lines` exports an object, and `fill` imports it. */
@@ -48,15 +55,15 @@ export interface ViewLines<O> {
   readonly options?: unknown;
   /** The fields that hold milliseconds since 1970. An import checks them for a wrong unit. */
   readonly timeFields: readonly string[];
-  /** Default: as `tango.objects()` counts. */
+  /** Counts the exported elements. The default is the count that `tango.objects()` reports. */
   count?(object: O): number;
   lines(object: O): LineSource;
   fill(object: O, tango: Tango): NewObject;
-  /** The class whose views are filled, if it is another one. */
+  /** The class that an import opens, if it differs from the exported class. */
   readonly filled?: ObjectType<O>;
 }
 
-/** Throws LineError if a field is missing, or has no meaning. */
+/** Throws LineError if a field in `needed` is missing, or if a field is in neither `needed` nor `others`. */
 export function checkFields(
   fields: Fields,
   needed: readonly string[],
@@ -66,21 +73,25 @@ export function checkFields(
   const stranger = Object.keys(fields).find((name) => !known.includes(name));
   if (stranger !== undefined) {
     const near = nearestWord(stranger, known);
-    const hint = near === undefined ? `: it has ${known.join(', ')}` : `: did you mean ${near}?`;
-    throw new LineError(`this line has no ${JSON.stringify(stranger)}${hint}`);
+    const hint =
+      near === undefined ? `: the known fields are ${known.join(', ')}` : `: did you mean ${near}?`;
+    throw new LineError(`unknown field ${JSON.stringify(stranger)}${hint}`);
   }
   const missing = needed.find((name) => !Object.hasOwn(fields, name));
   if (missing !== undefined) throw new LineError(`${JSON.stringify(missing)} is missing`);
 }
 
-/** Throws LineError. */
+/** Returns a field that must be a non-negative integer, or `otherwise` if it is absent. Throws LineError. */
 export function countOf(fields: Fields, name: string, otherwise?: number): number {
   const value = fields[name] ?? otherwise;
   if (Number.isSafeInteger(value) && Number(value) >= 0) return value as number;
-  throw new LineError(`${JSON.stringify(name)} must be an integer from 0 on`);
+  throw new LineError(`${JSON.stringify(name)} must be a non-negative integer`);
 }
 
-/** Not always an integer: pauses may be parts of a millisecond. Throws LineError. */
+/**
+ * Returns a time field, or `otherwise` if it is absent. The time may be fractional, because delays may be.
+ * Throws LineError.
+ */
 export function timeOf(fields: Fields, name: string, otherwise?: number): number {
   const time = fields[name] ?? otherwise;
   if (typeof time === 'number' && Number.isFinite(time)) return time;

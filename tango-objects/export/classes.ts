@@ -1,4 +1,4 @@
-/** Every class that comes with tangolog and keeps something, by the name that the log has for it. */
+/** The line formats of the built-in types that have exportable state, by type name. */
 import { nearestWord, show } from '../../common/arguments.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { TypeDescriptor } from '../base/type-descriptor.ts';
@@ -16,12 +16,15 @@ export function isKnownClass(name: string): boolean {
   return Object.hasOwn(CLASSES, name);
 }
 
-/** Of an object in a store. */
+/** Returns the line format for exporting a stored object. */
 export function classOfObject({ type }: NamedObject): ClassLines {
   return isKnownClass(type) ? CLASSES[type] : unknownClass(type);
 }
 
-/** Of an object that begins with this line. Throws LineError for a class that does not exist. */
+/**
+ * Returns the line format for importing an object, given its first line. Throws LineError for an unknown
+ * class, unless the line has a raw `state`.
+ */
 export function classOfLine(name: string, fields: Fields): ClassLines {
   if (isKnownClass(name)) return CLASSES[name];
   if ('state' in fields) return unknownClass(name);

@@ -17,7 +17,7 @@ export function valueLines<O extends Iterable<unknown>>(
 export function importOnce(set: (value: unknown) => Promise<unknown>): NewObject {
   let isSet = false;
   return importEach((value) => {
-    if (isSet) throw new LineError('the object has its value already');
+    if (isSet) throw new LineError('the object already has a value');
     isSet = true;
     return set(value);
   });

@@ -1,4 +1,4 @@
-/** All lines of an export, for `tangolog export` and `tango.export()` (docs/operations/store-tools.md). */
+/** Generates the lines of `tangolog export` and `tango.export()` (docs/operations/store-tools.md). */
 import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { ObjectSource } from './class-lines.ts';
@@ -9,13 +9,16 @@ import { lineOf } from './json-lines.ts';
 export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
-  /** For the first line. */
+  /** The store's sizes, which are written to the first line. */
   readonly sizes: ExportedSizes;
-  /** Called for an object that cannot be exported, which is left out. Without it, the export fails. */
+  /**
+   * Called for each object that cannot be exported and is skipped. If omitted, such an object fails the
+   * export.
+   */
   readonly leftOut?: (object: NamedObject, why: TangoError) => void;
 }
 
-/** Each ends with a line break. */
+/** Yields the header, the lines of each object, and the trailer. Each line ends with a line break. */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
   yield lineOf(firstLine(plan.sizes));
   let count = 0;

@@ -1,4 +1,4 @@
-/** What the first and the last line of an export tell about files that people have changed. */
+/** Tests what the first and last lines of an export reveal about a file that a user has edited. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ExportMarks, firstLine, isMark, lastLine } from './export-marks.ts';
@@ -21,35 +21,35 @@ function notesOf(lines: readonly string[], isPartial = false): readonly string[]
   return found.check(count, isPartial);
 }
 
-const ENDLESS = 'an earlier version made this export: it does not tell whether its end is missing';
+const ENDLESS = 'this export is from an earlier version, so a missing end cannot be detected';
 
 for (const [what, lines, notes] of [
-  ['as it is', [FIRST, A, B, C, LAST], []],
-  ['of an earlier version', ['{"tangolog":1,"logBytes":262144}', A], [ENDLESS]],
-  ['lines that a filter has let through', [A, C], []],
+  ['unchanged', [FIRST, A, B, C, LAST], []],
+  ['from an earlier version', ['{"tangolog":1,"logBytes":262144}', A], [ENDLESS]],
+  ['filtered', [A, C], []],
   ['without its first line', [A, B, C, LAST], []],
-  ['without a line', [FIRST, A, C, LAST], ['of 3 lines of the export, 2 are here']],
+  ['without a line', [FIRST, A, C, LAST], ["the file has only 2 of the export's 3 lines"]],
   ['with a line after its end', [FIRST, A, B, C, LAST, A], []],
-  ['several', [FIRST, A, B, C, LAST, FIRST, A, lineOf(lastLine(1))], []],
+  ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, lineOf(lastLine(1))], []],
   ['sorted', [FIRST, A, B, C, LAST].sort(), []],
 ] as const) {
-  marks(`an export is taken: ${what}`, () => assert.equal(notesOf(lines), notes));
+  marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));
 }
 
 const CUT = 'the end of the export is missing: it was cut, or not completed';
 
-marks('an export without its end is taken only on demand', () => {
+marks('accepts an export without its last line only with --partial', () => {
   for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]]) {
     assert.throws(() => notesOf(lines), `${CUT}; --partial imports what is there`);
     assert.is(notesOf(lines, true)[0], CUT);
   }
 });
 
-marks('a wrong mark is refused', () => {
+marks('rejects an invalid first or last line', () => {
   for (const [line, message] of [
     ['{"tangolog":3}', 'a later version of tangolog has written these lines: tangolog=3'],
     ['{"tangolog":"2"}', '"tangolog" must be a number'],
-    ['{"tangolog":2,"log":1}', 'this line has no "log": it has logBytes'],
+    ['{"tangolog":2,"log":1}', 'unknown field "log": the known fields are logBytes'],
     ['{"tangolog":2,"end":true}', '"lines" is missing'],
   ]) {
     assert.throws(

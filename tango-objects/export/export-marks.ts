@@ -1,15 +1,16 @@
 /**
- * The first and the last line of an export: what its store was made with, and that it is whole. People cut,
- * join, filter and sort exports, so a file may have several of either, or none.
+ * The marks of an export: the first line records the store's sizes, and the last line shows that the export
+ * is complete. Users truncate, concatenate, filter and sort exports, so a file may have any number of
+ * either.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 
-/** Of the lines. A later one is refused. */
+/** The version of the export format. An import rejects a later version. */
 const FORMAT = 2;
-/** Its exports have no last line. */
+/** The old format whose exports have no last line. */
 const ENDLESS_FORMAT = 1;
 /** The sizes that every first line written by tangolog has. */
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
@@ -17,7 +18,10 @@ const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as c
 /** `logBytes` is Infinity for a log without a limit. */
 export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
 
-/** Earlier versions wrote their default of 256 MiB as `logBytes`, so a chosen 256 MiB is marked. */
+/**
+ * Returns the first line. Earlier versions wrote their default of 256 MiB as `logBytes`, so `hasLimit`
+ * marks an explicit limit of 256 MiB.
+ */
 export function firstLine(sizes: ExportedSizes): Fields {
   const { logBytes } = sizes;
   return {
@@ -28,31 +32,32 @@ export function firstLine(sizes: ExportedSizes): Fields {
   };
 }
 
-/** `lines`: how many there are between the first and the last one. */
+/** Returns the last line. `lines` is the number of lines between the first line and the last. */
 export function lastLine(lines: number): Fields {
   return { tangolog: FORMAT, end: true, lines };
 }
 
+/** Returns true for the first or last line of an export. */
 export function isMark(fields: Fields): boolean {
   return 'tangolog' in fields;
 }
 
-/** What the marks in a file say about the lines between them. */
+/** Collects the marks of an imported file, to check that no lines are missing. */
 export class ExportMarks {
   #begun = 0;
   #ended = 0;
   #isEndless = false;
-  /** How many lines there were. */
+  /** The number of lines that the last lines declare in total. */
   #lines = 0;
-  /** Whether tangolog wrote the export: only its own first line has all the sizes. */
+  /** True if tangolog wrote the export, which is assumed if the first line has all the sizes. */
   isOwn = false;
 
-  /** Returns what the store was made with, if the line has it. Throws LineError. */
+  /** Reads a mark. Returns the store's sizes as options, if the line has them. Throws LineError. */
   take({ tangolog: format, ...fields }: Fields): OpenOptions {
     if (!Number.isSafeInteger(format)) throw new LineError('"tangolog" must be a number');
     if (Number(format) > FORMAT) {
       const text = `a later version of tangolog has written these lines: tangolog=${format}`;
-      throw new LineError(`${text}, this one reads up to ${FORMAT}: upgrade it`);
+      throw new LineError(`${text}; this version reads formats up to ${FORMAT}, so upgrade it`);
     }
     if ('end' in fields) {
       checkFields(fields, ['end', 'lines']);
@@ -71,7 +76,10 @@ export class ExportMarks {
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
 
-  /** Returns what may be missing, a sentence each. Without `isPartial`, throws if the end is. */
+  /**
+   * Returns warnings about lines that may be missing. Throws if the end is missing, unless `isPartial` is
+   * true.
+   */
   check(lines: number, isPartial: boolean): string[] {
     const notes: string[] = [];
     if (this.#begun > this.#ended) {
@@ -82,13 +90,11 @@ export class ExportMarks {
       notes.push(text);
     }
     if (this.#isEndless) {
-      notes.push(
-        'an earlier version made this export: it does not tell whether its end is missing',
-      );
+      notes.push('this export is from an earlier version, so a missing end cannot be detected');
     }
     if (lines < this.#lines) {
       const [all, here] = [this.#lines, lines].map((count) => count.toLocaleString('en-US'));
-      notes.push(`of ${all} lines of the export, ${here} are here`);
+      notes.push(`the file has only ${here} of the export's ${all} lines`);
     }
     return notes;
   }

@@ -18,7 +18,7 @@ export function parseIsoTime(text: string): Date | string {
   const { sign = '+', hours = 0, minutes = 0 } = parts;
   const offsetMs = Number(`${sign}60000`) * (60 * Number(hours) + Number(minutes));
   const date = new Date(local.getTime() - offsetMs);
-  // A day or an hour that does not exist comes back as another one.
+  // Date rolls a nonexistent day or hour over, so check that it formats back to the same text.
   const exists =
     !Number.isNaN(date.getTime()) && local.toISOString().endsWith(day.slice(-6) + rest);
   return exists ? date : 'a date and time that exist';

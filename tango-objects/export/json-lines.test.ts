@@ -1,4 +1,4 @@
-/** Lines of an export, one by one. */
+/** Tests formatting and parsing single export lines. */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -7,15 +7,15 @@ import { fieldsOf, lineOf } from './json-lines.ts';
 
 const jsonLines = suite('json-lines');
 
-jsonLines('a line has its properties in their order, and ends', () => {
+jsonLines('a line preserves the order of its properties and ends with a line break', () => {
   const fields = { object: 'a "b"', value: [undefined], key: 1n };
   const text = lineOf(fields);
   assert.is(text, '{"object":"a \\"b\\"","value":[{"$undefined":true}],"key":{"$bigint":"1"}}\n');
   assert.equal(fieldsOf(text), fields);
 });
 
-jsonLines('numbers that are written with all their digits are read', () => {
-  // The first is written so by JavaScript, and the second, which is the same, by others.
+jsonLines('accepts large integers that are written with all their digits', () => {
+  // The first two are the same double, as JavaScript prints it and as other languages print it.
   for (const digits of ['11438005034136277000', '11438005034136276992', '-9007199254740992']) {
     assert.equal(fieldsOf(`{"n":${digits}}`), { n: Number(digits) });
   }
@@ -23,7 +23,7 @@ jsonLines('numbers that are written with all their digits are read', () => {
   assert.is(fieldsOf(others).a, '12345678901234567891');
 });
 
-jsonLines('decimals are read if they have the digits of a double', () => {
+jsonLines('accepts decimals whose digits match a double', () => {
   for (const digits of [
     '0.10000000000000001',
     '1.3333333333333333',
@@ -36,18 +36,18 @@ jsonLines('decimals are read if they have the digits of a double', () => {
   }
 });
 
-jsonLines('every double that is written is read again', () => {
+jsonLines('every double survives a round trip', () => {
   const isSame = (n: number): boolean => Object.is(fieldsOf(lineOf({ n })).n, n);
   fc.assert(fc.property(fc.double(), isSame), { seed: 1, numRuns: 2000 });
 });
 
-jsonLines('long strings, and strings that look like JSON, are read', () => {
+jsonLines('accepts long strings, and strings that look like JSON', () => {
   const texts = ['x'.repeat(10_000_000), '"\\'.repeat(2_000_000), '\\', '{"a":1,"a":1e400}'];
   const fields = { ratio: 4 / 3, texts, same: [{ a: { a: 1 } }, { b: { a: 1 }, a: 2 }] };
   assert.equal(fieldsOf(lineOf(fields)), fields);
 });
 
-jsonLines('the deepest value is read, and JSON that is deeper still is refused', () => {
+jsonLines('accepts the deepest allowed value, and rejects deeper JSON', () => {
   let value = new Map<unknown, unknown>();
   for (let depth = 1; depth < 100; depth++) value = new Map([[value, value]]);
   const text = lineOf({ value, again: value });
@@ -76,7 +76,7 @@ for (const [text, message] of [
     'a number cannot hold 12345678901234567891: write {"$bigint":"12345678901234567891"}',
   ],
 ] as const) {
-  jsonLines(`${text} is refused`, () => {
+  jsonLines(`rejects ${text}`, () => {
     try {
       fieldsOf(text);
     } catch (error) {

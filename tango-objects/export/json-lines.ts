@@ -1,10 +1,13 @@
-/** Lines of an export: objects of JSON, whose properties are values as json-notation.ts writes them. */
+/**
+ * Formats and parses export lines. A line is a JSON object whose values use the notation of
+ * json-notation.ts.
+ */
 import { show } from '../../common/arguments.ts';
 import { type Fields, LineError } from './class-lines.ts';
 import { checkLossless } from './json-losses.ts';
 import { fromJson, type Json, NotationError, toJson } from './json-notation.ts';
 
-/** What a line is after its end was cut. */
+/** Thrown for a line that is not valid JSON, which is typical of a truncated file. */
 export class NoJson extends LineError {}
 
 export function lineOf(fields: Fields): string {
@@ -14,9 +17,9 @@ export function lineOf(fields: Fields): string {
   return `{${texts.join(',')}}\n`;
 }
 
-/** Throws LineError. */
+/** Parses a line. Throws LineError. */
 export function fieldsOf(text: string): Fields {
-  // What people put around lines is told as such: a bracket, a comment.
+  // A line that does not start with a brace, such as a bracket or a comment, gets the clearer error below.
   let json: Json | undefined;
   try {
     json = text.startsWith('{') ? JSON.parse(text) : undefined;

@@ -3,7 +3,7 @@ import { show } from '../../common/arguments.ts';
 import { DEPTH_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { LineError } from './class-lines.ts';
 
-/** One level of a value takes up to five levels of JSON: `{"$shared":[1,{"$Map":[[…`. */
+/** One level of a value needs up to five levels of JSON: `{"$shared":[1,{"$Map":[[…`. */
 const JSON_DEPTH_MAX = 5 * DEPTH_MAX + 10;
 /** A double holds every decimal number that has this many significant digits. */
 const SAFE_DIGITS = 15;
@@ -11,8 +11,8 @@ const SAFE_DIGITS = 15;
 const DIGITS_MAX = 101;
 
 /**
- * `text` must be valid JSON. Throws LineError. Strings are skipped with `indexOf`, because a regular
- * expression overflows the stack on a string of a few megabytes.
+ * Throws LineError if parsing `text`, which must be valid JSON, would lose information. Strings are skipped
+ * with `indexOf`, because a regular expression overflows the stack on a string of a few megabytes.
  */
 export function checkLossless(text: string): void {
   const tokens = /["{}[\]:]|-?\d[\d.eE+-]*/g;
@@ -61,8 +61,9 @@ function checkNumber(token: string): void {
 }
 
 /**
- * JavaScript prints a double with the fewest digits that identify it. Other languages print more, such as
- * 0.10000000000000001 for 0.1: that loses nothing, as long as the digits are those of the double.
+ * Returns true if `number` represents `token` exactly enough. JavaScript prints a double with the fewest
+ * digits that identify it. Other languages print more, such as 0.10000000000000001 for 0.1, which loses
+ * nothing as long as the digits are the double's own.
  */
 function isSameNumber(token: string, number: number, isInteger: boolean): boolean {
   const digits = significantDigits(token);

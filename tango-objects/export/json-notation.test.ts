@@ -1,4 +1,4 @@
-/** Values as JSON: what comes back, what people read, and what is refused. */
+/** Tests the JSON notation of values: round trips, the exact text, and invalid input. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
@@ -15,7 +15,7 @@ function valueOfText(text: string): unknown {
   return fromJson(JSON.parse(text) as Json);
 }
 
-/** Equal values have equal bytes, those of shared objects and cycles too. */
+/** Compares the encoded bytes, which also covers shared objects and cycles. */
 function expectSame(value: unknown, expected: unknown): void {
   const bytes = (one: unknown): string => Buffer.from(encodeValue(one, 'it')).toString('hex');
   assert.is(bytes(value), bytes(expected));
@@ -47,13 +47,13 @@ for (const [value, text] of [
   ],
   ['half a pair: \ud800', '"half a pair: \\ud800"'],
 ] as [unknown, string][]) {
-  notation(`${text} is read as it was written`, () => {
+  notation(`${text} survives a round trip`, () => {
     assert.is(textOf(value), text);
     expectSame(valueOfText(text), value);
   });
 }
 
-notation('what a value has in several places, or in itself, is there once', () => {
+notation('preserves shared and cyclic references', () => {
   const both = { a: 1 };
   const value: Record<string, unknown> = { one: both, other: both, map: new Map() };
   value.self = value;
@@ -66,7 +66,7 @@ notation('what a value has in several places, or in itself, is there once', () =
   assert.match(textOf([both, both]), '[{"$shared":[1,{"a":1}]},{"$same":1}]');
 });
 
-notation('a time may have an offset', () => {
+notation('accepts a time with an offset', () => {
   const noon = new Date('2026-01-31T12:00:00.000Z');
   for (const text of [
     '2026-01-31T12:00:00+00:00',
@@ -80,7 +80,7 @@ notation('a time may have an offset', () => {
   }
 });
 
-notation('a property cannot change what an object inherits', () => {
+notation('a __proto__ property does not change the prototype', () => {
   const back = valueOfText('{"__proto__":{"isAdmin":true}}') as { isAdmin?: boolean };
   assert.is(back.isAdmin, undefined);
   assert.is(Object.getPrototypeOf(back), Object.prototype);
@@ -106,16 +106,16 @@ for (const [text, message] of [
   ['{"$shared":[1,{},{}]}', '$shared must be a new number, and an object'],
   ['[{"$hole":1,"a":1}]', '$hole must be the only property'],
   ['{"$Buffer":"AQ!I="}', '$Buffer must be base64'],
-  ['{"$bigint":12}', '$bigint must be the digits as a text'],
+  ['{"$bigint":12}', '$bigint must be a string of digits'],
   ['{"$number":"1"}', '$number must be NaN, Infinity, -Infinity or -0'],
   ['{"$Uint8Array":"AQI"}', '$Uint8Array must be base64'],
   ['{"$Int16Array":"AQ=="}', '$Int16Array must be whole elements: bytes=1'],
   ['{"$Map":[[1]]}', '$Map must be pairs of key and value'],
-  ['{"$RegExp":["(",""]}', '$RegExp must be source and flags of one'],
+  ['{"$RegExp":["(",""]}', '$RegExp must be a valid source and flags'],
   ['{"$same":1}', '$same must be the number of a $shared before it'],
   ['[{"$hole":1e9}]', '$hole must be a number from 1 to '],
 ] as const) {
-  notation(`${text} is refused`, () => {
+  notation(`rejects ${text}`, () => {
     try {
       valueOfText(text);
     } catch (error) {
@@ -126,7 +126,7 @@ for (const [text, message] of [
   });
 }
 
-notation('any value comes back as it went in', async () => {
+notation('any value survives a round trip', async () => {
   await checkRandom(
     'tango-objects/export/json-notation',
     anyValue,

@@ -1,7 +1,7 @@
 /**
- * Values of objects as JSON (docs/operations/store-tools.md). Plain data is written as it is. What JSON has
- * no word for is an object with one property that begins with $, and properties that begin with $ get another
- * one.
+ * Converts values to JSON and back (docs/operations/store-tools.md). Plain data is written unchanged. A
+ * value that JSON cannot express becomes an object with a single `$` tag, such as `{"$bigint":"1"}`. A
+ * property name that begins with `$` is escaped with a second `$`.
  */
 import { show } from '../../common/arguments.ts';
 import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
@@ -11,7 +11,7 @@ import { parseIsoTime } from './iso-time.ts';
 
 export type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
 
-/** What a text says cannot be read; the message is the end of a sentence that begins with the place. */
+/** Thrown for invalid notation. The caller prefixes the message with the location. */
 export class NotationError extends Error {}
 
 const SIGN = '$';
@@ -24,15 +24,15 @@ export function toJson(value: unknown): Json {
   return new Writer(value).write(value);
 }
 
-/** Throws NotationError. */
+/** Converts parsed JSON to the value that it denotes. Throws NotationError. */
 export function fromJson(json: Json): unknown {
   return new Reader().read(json);
 }
 
-/** Called with an object as soon as it exists, and before what is in it. */
+/** Called with each new object before its contents are read, so that cyclic references can be resolved. */
 type Begun = <T extends object>(object: T) => T;
 
-/** How a value that JSON has no word for is written behind $ and its name, and read again. */
+/** Writes and reads the payload of one `$` tag. */
 interface Notation {
   write(value: never, writer: Writer): Json;
   read(json: Json, reader: Reader, begun: Begun): unknown;
@@ -49,14 +49,14 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
     write: (value: number) => (Object.is(value, -0) ? '-0' : String(value)),
     read(json) {
       if (['NaN', 'Infinity', '-Infinity', '-0'].includes(json as string)) return Number(json);
-      throw wrong('number', 'NaN, Infinity, -Infinity or -0, as a text');
+      throw wrong('number', 'NaN, Infinity, -Infinity or -0, as a string');
     },
   },
   bigint: {
     write: (value: bigint) => String(value),
     read(json) {
       if (typeof json === 'string' && /^-?\d+$/.test(json)) return BigInt(json);
-      throw wrong('bigint', 'the digits as a text');
+      throw wrong('bigint', 'a string of digits');
     },
   },
   Map: {
@@ -99,7 +99,7 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
       try {
         return begun(new RegExp(source, flags));
       } catch (error) {
-        throw wrong('RegExp', `source and flags of one: ${(error as Error).message}`);
+        throw wrong('RegExp', `a valid source and flags: ${(error as Error).message}`);
       }
     },
   },
@@ -107,7 +107,7 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
 
 class Writer {
   readonly #repeated: ReadonlySet<object>;
-  /** Of the repeated ones that have been written. */
+  /** The reference numbers of the repeated objects that have been written so far. */
   readonly #numbers = new Map<object, number>();
 
   constructor(value: unknown) {
@@ -120,7 +120,7 @@ class Writer {
     return isPlain ? value : this.#special(typeof value, value);
   }
 
-  /** In its notation; texts and booleans have none. */
+  /** Writes a value with its `$` tag. Strings and booleans have no tag and are returned unchanged. */
   #special(name: string, value: unknown): Json {
     const notation = NOTATIONS[name];
     if (notation === undefined) return value as Json;
@@ -132,7 +132,7 @@ class Writer {
     const known = this.#numbers.get(value);
     if (known !== undefined) return { [SAME]: known };
     const number = this.#numbers.size + 1;
-    // BEFORE the content: it may contain the object itself.
+    // Registered BEFORE the content is written, because the content may refer to the object itself.
     this.#numbers.set(value, number);
     return { [SHARED]: [number, this.#content(value)] };
   }
@@ -149,7 +149,7 @@ class Writer {
   }
 
   #plain(value: object): Json {
-    // Without a prototype, no name has a meaning of its own.
+    // Without a prototype, `__proto__` is an ordinary property name.
     const json: { [name: string]: Json } = Object.create(null);
     for (const [name, one] of Object.entries(value)) {
       json[name.startsWith(SIGN) ? SIGN + name : name] = this.write(one);
@@ -188,7 +188,7 @@ class Reader {
     const how = { writable: true, enumerable: true, configurable: true };
     for (const name of names) {
       const own = name.startsWith(SIGN) ? name.slice(1) : name;
-      // An assignment to __proto__ would change what the object inherits.
+      // Assigning to `__proto__` would change the object's prototype.
       Object.defineProperty(object, own, { ...how, value: this.read(json[name]) });
     }
     return object;
@@ -238,10 +238,10 @@ function arrayOf(json: Json, word: string): readonly Json[] {
   throw wrong(word, 'an array');
 }
 
-/** More would be refused by the log anyway, and take memory before. */
+/** The longest run of array holes. The log would reject a longer run anyway, but only after allocating it. */
 const HOLES_MAX = 1 << 20;
 
-/** How many elements are missing there; 0: it is an element. */
+/** Returns the number of array holes that `json` denotes, or 0 if it is an ordinary element. */
 function holesOf(json: Json): number {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, HOLE)) return 0;
   if (Object.keys(json).length > 1) throw wrong('hole', 'the only property of its object');
@@ -267,11 +267,12 @@ function binaryOf(word: string, json: Json): object {
   const bytes = Buffer.from(String(json), 'base64');
   if (typeof json !== 'string' || bytes.toString('base64') !== json) throw wrong(word, 'base64');
   if (word === 'Buffer') return Buffer.from(bytes);
-  // With memory of its own.
+  // Copy the bytes, because a Buffer may share its ArrayBuffer with other Buffers.
   const buffer = new Uint8Array(bytes).buffer;
   if (word === 'ArrayBuffer') return buffer;
   const Class = (globalThis as Record<string, unknown>)[word as ValueClass];
-  if (typeof Class !== 'function') throw new NotationError(`$${word} needs a later Node`);
+  if (typeof Class !== 'function')
+    throw new NotationError(`$${word} requires a newer version of Node`);
   try {
     return Reflect.construct(Class, [buffer]);
   } catch {

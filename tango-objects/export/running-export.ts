@@ -1,6 +1,6 @@
 /**
- * `tango.export()`. The objects are copied BEFORE the first line: after that the export needs nothing of the
- * log, so a reader that is slow, or never comes back, keeps no writer waiting.
+ * Implements `tango.export()`. The objects are copied BEFORE the first line is yielded. After that the
+ * export no longer needs the log, so a slow or abandoned reader cannot block writers.
  */
 import { invalid } from '../../common/arguments.ts';
 import { nextTurn } from '../../runtime/log/abort.ts';
@@ -15,7 +15,7 @@ import { classOfObject, isKnownClass } from './classes.ts';
 import { exportLines } from './export-lines.ts';
 import { checkPlaces } from './unknown-class.ts';
 
-/** `names`: undefined for all objects. */
+/** Yields the lines of the named objects, or of all objects if `names` is undefined. */
 export async function* runningExport(
   world: PastWorld,
   names: ReadonlySet<string> | undefined,
@@ -43,7 +43,7 @@ function chosen(all: ListedObject[], names: ReadonlySet<string> | undefined): Li
   return objects;
 }
 
-/** Gives each view once, so that its memory is free as soon as its lines are written. */
+/** Serves each copied view once and then drops it, so that its memory is freed once its lines are written. */
 function sourceOf(copies: Copies, objects: readonly ListedObject[]): ObjectSource {
   const ids = new Map(objects.map(({ name, id }) => [name, id]));
   return {

@@ -1,6 +1,6 @@
 /**
- * Lines of objects whose class only the application has: their state as a checkpoint has it, in pieces, as
- * base64. The changes in it are played when the application opens the object.
+ * The export format for an application's own classes: the object's state as a checkpoint stores it, split
+ * into base64 pieces. Any changes recorded in that state are applied when the application opens the object.
  */
 
 import { show } from '../../common/arguments.ts';
@@ -19,12 +19,12 @@ import {
   type NewObject,
 } from './class-lines.ts';
 
-/** A multiple of 3: so the texts of all pieces are also that of the whole. */
+/** A multiple of 3, so that the concatenated base64 pieces are also the base64 of the whole state. */
 const PIECE_BYTES = 48 * 1024;
 
-/** An object that is nothing but its state. */
+/** A stand-in for an object whose class is unknown. It only stores the encoded state. */
 abstract class OpaqueObject extends ReplicatedObject {
-  /** Until the import has all of it, that of an object without changes: there may be checkpoints before. */
+  /** Starts as the state of an empty object, because a checkpoint may run before the import is complete. */
   #state = new RecordedHistory().state();
 
   constructor(binding: ObjectBinding) {
@@ -35,7 +35,7 @@ abstract class OpaqueObject extends ReplicatedObject {
     super({ ...binding, bind });
   }
 
-  /** Part of the next checkpoint, and in no entry of the log. */
+  /** Replaces the state without a log entry, so only the next checkpoint stores it. */
   become(state: Uint8Array): void {
     this.#state = state;
   }
@@ -47,6 +47,7 @@ abstract class OpaqueObject extends ReplicatedObject {
   protected restore(): void {}
 }
 
+/** Returns the line format for objects of a class that only the application knows. */
 export function unknownClass(typeName: string): ClassLines {
   return {
     async look(at, { name }) {
@@ -60,10 +61,13 @@ export function unknownClass(typeName: string): ClassLines {
   };
 }
 
-/** Throws ERR_UNSUPPORTED if the state of the object means nothing without its log. */
+/**
+ * Throws ERR_UNSUPPORTED if the object's state refers to log positions, which are meaningless in another
+ * log.
+ */
 export function checkPlaces({ name, refers }: NamedObject): void {
   if (!refers) return;
-  const text = 'its class keeps places in the log, which another log does not have';
+  const text = 'the object refers to log positions, so it cannot be exported to another log';
   throw new TangoError('ERR_UNSUPPORTED', `${text}: object=${show(name)}`, { object: name });
 }
 
@@ -89,7 +93,7 @@ async function begin(tango: Tango, typeName: string, name: string): Promise<NewO
     },
     end() {
       const state = Buffer.concat(pieces);
-      // Throws ERR_CORRUPT if a piece is missing, or damaged.
+      // Validates the state. Throws ERR_CORRUPT if a piece is missing or damaged.
       restoreState(state, {
         reset: () => {},
         restoring: () => ({ take: () => {}, end: () => {} }),

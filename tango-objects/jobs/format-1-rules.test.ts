@@ -1,4 +1,7 @@
-/** The checksums were computed by running the same operations through the jobs object of build 51ba2f9. */
+/**
+ * The checksums come from running the same operations through the released build that wrote format 1
+ * (51ba2f9).
+ */
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,7 +16,7 @@ const test = suite('format 1 of jobs');
 const RELEASED_CHECKSUMS = [33209111, 2341461755, 476484939];
 const HOUR = 3_600_000;
 
-/** Uses the stored codes themselves, so that a renumbered constant is noticed. */
+/** Uses numeric codes instead of the constants, so that the test detects a renumbered constant. */
 function randomOperation(random: Random, table: JobTable<number>, now: number): Operation<number> {
   const pick = <T>(...values: T[]): T => values[random.below(values.length)];
   const key = `${random.below(8)}`;
@@ -43,7 +46,7 @@ function randomOperation(random: Random, table: JobTable<number>, now: number): 
   );
 }
 
-test('operations replay to the states, byte for byte, that the released build had', () => {
+test('operations replay to byte-for-byte the same states as in the released build', () => {
   const checksums = RELEASED_CHECKSUMS.map((_, seed) => {
     const random = new Random(seed + 1);
     let table = new JobTable<number>();

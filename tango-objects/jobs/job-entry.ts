@@ -1,4 +1,7 @@
-/** Jobs as a JobTable keeps them. Entries are replaced, never changed: trials and checkpoints share them. */
+/**
+ * The jobs of a JobTable. An entry is replaced, never mutated, because undo records and checkpoints in
+ * progress share it.
+ */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { Kept } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
@@ -6,18 +9,21 @@ import { SortedEntries } from '../collections/sorted-entries.ts';
 import { allOf } from '../map/versioned-entries.ts';
 import { isSameTerms, type JobTerms, termsKey } from './job-terms.ts';
 
-/** What `add` provides. As `JobEntry.next`: a successor, which waits until the job before it has ended. */
+/**
+ * The part of a job that `add` provides. As `JobEntry.next` it is a successor: a job that was added while a
+ * job with the same key was running, and that waits for that job to end.
+ */
 export interface Next<T> {
   readonly data: Kept<T>;
   readonly terms: JobTerms;
   readonly dueAt: number;
 }
 
-/** The state of a job that is suspected of crashing its thread, and runs alone if it can. */
+/** The state of a job that is suspected of crashing its thread, and therefore runs alone if possible. */
 export interface Isolation {
-  /** How many of its isolated attempts ended in a crash while other jobs ran in the thread. */
+  /** How many of the job's isolated attempts ended in a crash while other jobs ran in the thread. */
   readonly sharedCrashes: number;
-  /** Its latest attempt started beside other jobs, because the thread did not become idle. */
+  /** True if the latest attempt started beside other jobs, because the thread did not become idle. */
   readonly hasJoined: boolean;
 }
 
@@ -25,25 +31,25 @@ export const NEW_ISOLATION: Isolation = { sharedCrashes: 0, hasJoined: false };
 
 export interface JobEntry<T> extends Next<T> {
   readonly key: string;
-  /** The jobs of the object are numbered as they are added. */
+  /** A sequence number. The jobs of an object are numbered in the order in which they are added. */
   readonly number: number;
-  /** When it was to run, however often it is tried again: the times of a job that repeats count from here. */
+  /** The original due time, which retries do not change. Repetitions are scheduled from this time. */
   readonly plannedAt: number;
-  /** How often a thread has taken it. */
+  /** How many times a thread has taken the job. */
   readonly attempt: number;
-  /** The thread that runs it; undefined: none. */
+  /** The session of the thread that is running the job, or undefined if the job is not running. */
   readonly worker: SessionId | undefined;
   readonly next: Next<T> | undefined;
-  /** Why the last attempt has failed. */
+  /** Why the last attempt failed. */
   readonly error: string | undefined;
-  /** Its place among the failed jobs; undefined: it is none. */
+  /** The job's sequence number among the failed jobs, or undefined if it has not failed permanently. */
   readonly failure: number | undefined;
   /** An attempt was interrupted and not counted, so the run has begun even if `attempt` is 0. */
   readonly wasReleased: boolean;
   readonly isolation: Isolation | undefined;
 }
 
-/** A job that was never taken. */
+/** Returns the entry of a job that has never been taken. */
 export function newJob<T>(
   key: string,
   number: number,
@@ -67,25 +73,26 @@ export function newJob<T>(
 }
 
 const WIDTH = 64;
-/** How many different terms have an index. Jobs with further ones are kept whole. */
+/** The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. */
 const TERMS_MAX = 4096;
 const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
 const WHOLE = -1;
 
 /**
- * Jobs by key. There may be millions that were never taken, so these are rows of a tree, not objects:
+ * Jobs by key. There may be millions of jobs that have never been taken, so each of them is packed into the
+ * three columns of a sorted tree's row instead of being a JobEntry object:
  *
- *                 value       version                                   deadline
- *   never taken   data        number * TERMS_MAX + index of its terms   dueAt
- *   any other     the entry   WHOLE
+ *                  value       version                                   deadline
+ *    never taken   data        number * TERMS_MAX + index of its terms   dueAt
+ *    any other     the entry   WHOLE
  */
 export class JobEntries<T> {
   readonly #rows = new SortedEntries<string, unknown>(compareKeys, WIDTH);
-  /** Only added to, since a checkpoint may still read older rows. No part of the state. */
+  /** The terms by index. Append-only, since a checkpoint may still read older rows. Not replicated state. */
   readonly #terms: JobTerms[] = [];
   readonly #indexes = new Map<string, number>();
   #lastIndex = 0;
-  /** The entry that was last read or set. Each step of a job reads its entry several times. */
+  /** Caches the entry that was last read or set. Each step of a job reads its entry several times. */
   #recent: JobEntry<T> | undefined;
 
   get size(): number {
@@ -102,7 +109,7 @@ export class JobEntries<T> {
     return this.#recent;
   }
 
-  /** The key has a job. */
+  /** Returns the sequence number of a job. The key must have a job. */
   numberOf(key: string): number {
     const version = this.#rows.version(key)!;
     return version === WHOLE ? this.get(key)!.number : Math.floor(version / TERMS_MAX);
@@ -125,7 +132,7 @@ export class JobEntries<T> {
     this.#rows.delete(key);
   }
 
-  /** In the order of their keys, as they are now, whatever is changed later. O(1). */
+  /** Returns a snapshot of the jobs in key order, in O(1). Later changes do not affect it. */
   frozen(): Iterable<JobEntry<T>> {
     return allOf(this.#rows.cursor(), (row) =>
       this.#entryOf(row.key, row.value, row.version, row.deadline),

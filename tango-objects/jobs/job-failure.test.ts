@@ -64,7 +64,7 @@ test('the text is bounded, and a huge error does not displace the root cause', (
   assert.is(errorText(huge).length, 1000);
 });
 
-test('getters and proxies that throw hide no more than their own part', () => {
+test('a getter or proxy that throws hides only its own part of the text', () => {
   const error = new Error('no', { cause: 'the cause' });
   Object.defineProperty(error, 'message', { get: fail });
   Object.defineProperty(error, 'errors', { get: fail, enumerable: true });

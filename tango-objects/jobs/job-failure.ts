@@ -3,7 +3,7 @@ import { inspect, types } from 'node:util';
 import { publish } from '../../runtime/log/events.ts';
 import type { JobEntry } from './job-entry.ts';
 
-/** In characters: for one error without its causes, and for the whole text. */
+/** Limits in characters: for one error without its causes, and for the whole text. */
 const PART_LENGTH_MAX = 1000;
 const TEXT_LENGTH_MAX = 4000;
 /** How many nested errors are read, and how many are shown. */
@@ -21,7 +21,7 @@ interface Part {
   readonly value: unknown;
 }
 
-/** Called by the one thread whose change has ended the attempt. */
+/** Publishes the `job-failed` event. Only the thread whose change ended the attempt calls this. */
 export function publishFailure(
   object: string,
   { key, attempt }: JobEntry<unknown>,
@@ -57,7 +57,7 @@ export function isCausedBy(signal: AbortSignal, thrown: unknown): boolean {
   return false;
 }
 
-/** The thrown value and the errors nested in it, depth first, each object once. */
+/** Returns the thrown value and the errors nested in it, depth first, each object once. */
 function partsOf(thrown: unknown): Part[] {
   const parts: Part[] = [];
   const seen = new Set<unknown>();
@@ -89,7 +89,10 @@ function describe(value: unknown): string {
   return tryRead(() => (isError(value) ? describeError(value) : describeValue(value))) ?? NO_TEXT;
 }
 
-/** Only primitive fields, such as `code`: the errors of HTTP clients refer to requests with credentials. */
+/**
+ * Includes only primitive fields such as `code`, because the errors of HTTP clients refer to request
+ * objects that contain credentials.
+ */
 function describeError(error: Error): string {
   const fields: Record<string, unknown> = {};
   for (const name of Object.keys(error).slice(0, PARTS_MAX)) {
@@ -102,7 +105,7 @@ function describeError(error: Error): string {
   return Object.keys(fields).length === 0 ? text : `${text} ${inspect(fields, INSPECT)}`;
 }
 
-/** The object's own text comes first, so that truncation cannot remove it. */
+/** Describes a value that is not an Error. Its message comes first, so that truncation cannot remove it. */
 function describeValue(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   if (Object.getPrototypeOf(value) === null && Reflect.ownKeys(value).length === 0) return NO_TEXT;
@@ -127,7 +130,9 @@ function fieldOf(value: unknown, name: string): unknown {
   return tryRead(() => (value as Record<string, unknown>)[name]);
 }
 
-/** Getters, proxies and conversions of a thrown value may throw themselves. */
+/**
+ * Returns undefined if `read` throws, which the getters, proxies and conversions of a thrown value may do.
+ */
 function tryRead<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,5 +1,6 @@
 /**
- * Lines of jobs. A running job is exported as waiting, because no thread of the new store is running it.
+ * The export format of jobs, one line per job. A running job is exported as waiting, because no thread of
+ * the new store is running it.
  *
  *     {"key":"order 7","data":{…},"dueAt":1767225600000,"retries":3}
  *     {"key":"order 8","data":{…},"dueAt":1767225600000,"attempt":11,"failed":true}
@@ -28,14 +29,14 @@ export const jobLines: ViewLines<TangoJobs> = {
   },
   fill: (jobs) => ({
     take(fields) {
-      if (!jobs.put(jobOf(fields))) throw new LineError('there is a job with this key already');
+      if (!jobs.put(jobOf(fields))) throw new LineError('a job with this key already exists');
     },
   }),
 };
 
 function fieldsOf(job: SavedJob<unknown>): Fields {
   const { key, dueAt, plannedAt, attempt, error, isFailed: failed, isIsolated: isolated } = job;
-  // Only a change of the schedule depends on it.
+  // `wasReleased` matters only when a schedule changes, so it is exported only for repeating jobs.
   const interrupted = job.wasReleased && job.terms.everyMs !== undefined;
   const next = job.next && successorFields(job.next);
   const progress = { plannedAt, attempt, error, interrupted, failed, isolated, next };
@@ -65,7 +66,7 @@ function jobOf(fields: Fields): SavedJob<unknown> {
   const { key, error } = fields;
   checkKey(key);
   const own = successorOf(key, fields);
-  if (typeof (error ?? '') !== 'string') throw new LineError('"error" must be a text');
+  if (typeof (error ?? '') !== 'string') throw new LineError('"error" must be a string');
   const isFailed = flagOf(fields, 'failed');
   const next = fields.next === undefined ? undefined : nextOf(key, fields.next);
   if (isFailed && next !== undefined) throw new LineError('a failed job must not have "next"');

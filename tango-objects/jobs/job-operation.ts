@@ -8,7 +8,8 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { type JobFields, SUBMIT_FIELDS } from './job-options.ts';
 import { appendFields } from './job-terms.ts';
 
-// Format 1. Only TAKE, DELETE and PAUSE are still written.
+// Format 1. Of these codes, only TAKE, DELETE and PAUSE are still written. job-rules.ts applies these
+// three.
 export const ADD = 0;
 export const TAKE = 1;
 export const FINISH = 2;
@@ -17,7 +18,9 @@ export const GIVE_BACK = 4;
 export const DELETE = 5;
 export const END_WORKER = 6;
 export const PAUSE = 7;
-// Format 2.
+// Format 2. REJECT records a failed attempt, RELEASE requeues a job without counting the attempt, and
+// LATE_ERROR records an error thrown after finish(). STOP_THREADS and LEAVE release all jobs of other
+// threads and of the writing thread, respectively. RECOVER handles the jobs of a dead thread.
 export const SUBMIT = 8;
 export const TAKE_ISOLATED = 9;
 export const COMPLETE = 10;
@@ -61,15 +64,15 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
 
 const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
 
-/** Bits that record what the log knows about a thread, until its end is recorded. */
+/** Bits that record what the log knows about a thread, until the thread's exit is recorded. */
 export const ThreadFlag = {
-  /** It has run several jobs at once, so a crash cannot be attributed to one job. */
+  /** The thread has run several jobs at once, so a crash cannot be attributed to one job. */
   CONCURRENT: 1,
-  /** It is about to be ended on purpose, so its end costs no attempt. */
+  /** The thread is about to be terminated on purpose, so its exit costs no attempt. */
   ENDING: 2,
-  /** Its jobs were released, and it takes no more. */
+  /** The thread's jobs were released, and it takes no more jobs. */
   STOPPED: 4,
-  /** It is exiting with running jobs, so a shutdown that follows does not refund their attempts. */
+  /** The thread is exiting with running jobs, so a later shutdown does not refund their attempts. */
   CRASHED: 8,
   /** Like ENDING, for a migration. Removed if the migration fails. */
   MIGRATING: 16,
@@ -108,7 +111,7 @@ export type LateError<T> = readonly [
   error: string,
 ];
 
-/** A thread is named by its incarnation. */
+/** A stored operation. Threads are identified by their incarnation numbers. */
 export type Operation<T> =
   | readonly [typeof ADD, key: string, data: T, dueAt: number, ...Format1Options]
   | readonly [typeof TAKE, worker: SessionId, now: number]
@@ -132,7 +135,16 @@ export type Operation<T> =
   | readonly [typeof LEAVE, thread: number, now: number]
   | readonly [typeof RECOVER, thread: number, now: number, keys: readonly string[]];
 
-/** A change of a jobs object, as a feed reports it. */
+/**
+ * A change to a jobs object, as `tango.changes()` reports it. The first property names the kind of change:
+ *
+ *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, finished, failed or deleted.
+ *  - `take`: a worker asked for the next job.
+ *  - `giveBack`: the keys of jobs whose attempts were interrupted.
+ *  - `pause`: a process called `drain()`.
+ *  - `stop`: threads that have stopped. Their running jobs are waiting again.
+ *  - `threads`: threads whose bookkeeping has changed. No job is affected.
+ */
 export type JobChange<T = unknown> =
   | { readonly add: string; readonly data: T }
   | { readonly take: true }
@@ -141,7 +153,7 @@ export type JobChange<T = unknown> =
   | { readonly giveBack: readonly string[] }
   | { readonly delete: string }
   | { readonly pause: true }
-  /** These threads have stopped; the jobs that they still ran wait again. */
+  /** These threads have stopped, and their running jobs are waiting again. */
   | { readonly stop: readonly number[] }
   /** Bookkeeping about these threads that changes no job. */
   | { readonly threads: readonly number[] };
@@ -158,7 +170,7 @@ export function submitOperation<T>(
   return operation;
 }
 
-/** Throws ERR_UNSUPPORTED for an unknown operation. */
+/** Converts a stored operation to a JobChange. Throws ERR_UNSUPPORTED for an unknown operation. */
 export function describeJobs(change: unknown): JobChange {
   checkOperation(change);
   switch (change[0]) {

@@ -5,18 +5,43 @@
  */
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 
+/** The options of {@link TangoJobs.add}. */
 export interface JobOptions {
-  /** One job waits per key; by default the job gets a key of its own. */
+  /**
+   * Identifies the job, in 1 to 1,024 characters. Each key has at most one waiting job, so adding a job
+   * with the same key replaces the waiting job. See {@link TangoJobs.add}.
+   * @default A generated unique key.
+   */
   readonly key?: string | undefined;
-  /** Milliseconds until the job is due, at least 0; default 0, or `everyMs` for a repeating job. */
+  /**
+   * The time until the job is due, in milliseconds, at least 0. For a repeating job, the time until its
+   * first run.
+   * @default `0`, or `everyMs` for a repeating job.
+   */
   readonly delayMs?: number | undefined;
-  /** -1000 … 1000; default 0. Jobs of a higher priority come first. */
+  /**
+   * An integer from -1000 to 1000. Among the due jobs, the highest priority runs first, so jobs with a low
+   * priority can starve.
+   * @default `0`
+   */
   readonly priority?: number | undefined;
-  /** How often it is tried again after it has failed, 0 … 1,000,000; default 10. */
+  /**
+   * How many times the job is retried after a failed attempt, from 0 to 1,000,000. Even with 0, a job runs
+   * again if an orderly stop, or a crash that cannot be attributed to it, interrupts it.
+   * @default `10`
+   */
   readonly retries?: number | undefined;
-  /** Milliseconds before the first retry; default 1000. Doubles with each retry until it reaches an hour. */
+  /**
+   * The delay before the first retry, in milliseconds. The delay doubles with each retry, up to one hour. A
+   * value above one hour is used unchanged for every retry.
+   * @default `1000`
+   */
   readonly backoffMs?: number | undefined;
-  /** Repeat interval in milliseconds, at least 1; needs a `key`. */
+  /**
+   * Repeats the job at this interval, in milliseconds, at least 1. Requires a `key`. If runs were missed
+   * while no thread was working, the job runs once to make up for them.
+   * @default The job does not repeat.
+   */
   readonly everyMs?: number | undefined;
 }
 
@@ -89,7 +114,7 @@ export function checkJob(options: JobOptions): CheckedOptions {
     } else if (field.default !== undefined) checked[name] = field.default;
   }
   if (checked.everyMs !== undefined && key === undefined) {
-    throw invalid('key', key, 'the key of a job that repeats');
+    throw invalid('key', key, 'set for a repeating job');
   }
   return checked as CheckedOptions;
 }

@@ -1,9 +1,12 @@
-/** The keys of the jobs that wait, in the order in which they are taken: by priority, time and number. */
+/**
+ * A priority queue of the keys of waiting jobs, ordered by priority (highest first), due time and job
+ * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements.
+ */
 import type { JobEntry } from './job-entry.ts';
 
 const PAGE_JOBS_MAX = 256;
 
-/** Neighbours of one priority, at least one. In columns, so that a job takes 16 bytes. */
+/** One or more consecutive jobs of the same priority. Parallel arrays limit the cost to 16 bytes per job. */
 interface Page {
   readonly priority: number;
   readonly keys: string[];
@@ -15,17 +18,19 @@ export class JobQueue {
   readonly #pages: Page[] = [];
   readonly #numberOf: (key: string) => number;
 
-  /** `numberOf` is asked about jobs in the queue that are due at the same time as another one. */
+  /**
+   * @param numberOf Returns the number of a queued job. It breaks ties between jobs with the same due time.
+   */
   constructor(numberOf: (key: string) => number) {
     this.#numberOf = numberOf;
   }
 
-  /** The queue must not change meanwhile. */
+  /** Iterates over the keys in order. The queue must not change during the iteration. */
   *keys(): Iterable<string> {
     for (const { keys } of this.#pages) yield* keys;
   }
 
-  /** When the next job is due; Infinity: none waits. */
+  /** Returns the earliest due time, or Infinity if the queue is empty. */
   firstDue(): number {
     let first = Number.POSITIVE_INFINITY;
     for (let at = 0; at < this.#pages.length; at = this.#nextPriority(at)) {
@@ -34,7 +39,9 @@ export class JobQueue {
     return first;
   }
 
-  /** Of the highest priority that has a job due, the longest due. */
+  /**
+   * Returns the key of the due job with the highest priority and, within that priority, the earliest time.
+   */
   next(now: number): string | undefined {
     for (let at = 0; at < this.#pages.length; at = this.#nextPriority(at)) {
       if (this.#pages[at].times[0] <= now) return this.#pages[at].keys[0];
@@ -60,7 +67,7 @@ export class JobQueue {
     pages.splice(at, 1, partOf(page, 0, PAGE_JOBS_MAX / 2), partOf(page, PAGE_JOBS_MAX / 2));
   }
 
-  /** The job is in the queue. */
+  /** Removes a job, which must be in the queue. Merges its page into the previous page if both are small. */
   delete(job: JobEntry<unknown>): void {
     const pages = this.#pages;
     this.size--;
@@ -77,30 +84,33 @@ export class JobQueue {
     if (keys.length === 0) pages.splice(at, 1);
   }
 
-  /** The last page that does not begin behind the job; -1: there is none. */
+  /** Returns the index of the last page that starts at or before the job, or -1 if there is no such page. */
   #pageOf(job: JobEntry<unknown>): number {
     return countWhile(this.#pages.length, (i) => this.#isUpTo(this.#pages[i], 0, job)) - 1;
   }
 
-  /** Whether the row comes before the job, or is its own. */
+  /** Returns true if the row sorts before the job or is the job's own row. */
   #isUpTo({ priority, keys, times }: Page, row: number, job: JobEntry<unknown>): boolean {
     const order = job.terms.priority - priority || times[row] - job.dueAt;
     return (order || this.#numberOf(keys[row]) - job.number) <= 0;
   }
 
-  /** The first page of a lower priority than this one. */
+  /** Returns the index of the first page whose priority is lower than the priority of page `at`. */
   #nextPriority(at: number): number {
     const pages = this.#pages;
     return countWhile(pages.length, (i) => pages[i].priority >= pages[at].priority);
   }
 }
 
-/** A copy, which has no room to spare. */
+/** Copies a range of a page. The new arrays have no spare capacity, which saves memory. */
 function partOf({ priority, keys, times }: Page, from: number, to?: number): Page {
   return { priority, keys: keys.slice(from, to), times: times.slice(from, to) };
 }
 
-/** A binary search for the first index that fails the test. It begins at the end, where most jobs belong. */
+/**
+ * Returns the first index that fails the test, by binary search. The last index is probed first, because
+ * most jobs belong at the end.
+ */
 function countWhile(length: number, test: (index: number) => boolean): number {
   let low = 0;
   for (let high = length, at = high - 1; low < high; at = (low + high) >> 1) {

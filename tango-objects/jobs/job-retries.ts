@@ -1,10 +1,10 @@
-/** Which errors of the log a worker waits out, and which errors end its work. */
+/** Decides which errors of the log a worker retries, and which errors make `work` reject. */
 import { TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 
 const RETRY_MS = 500;
-/** The same change would fail again. */
+/** The codes of errors after which the same change would fail again. */
 const PERMANENT: ReadonlySet<string> = new Set([
   'ERR_CLOSED',
   'ERR_CORRUPT',

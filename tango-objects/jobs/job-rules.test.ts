@@ -91,7 +91,7 @@ function taken<T>(jobs: Jobs<T>, now: number, thread = ANNE): JobEntry<T> {
 const keysOf = (jobs: Jobs<number>, state: 'waiting' | 'running' | 'failed'): string[] =>
   Array.from(jobs.list(state), ({ key }) => key);
 
-table('the highest priority comes first, then the job that is due longest', () => {
+table('jobs are taken by highest priority, then by earliest due time', () => {
   const jobs = new Jobs<number>();
   jobs.add('late', 1, termsOf(), 30);
   jobs.add('early', 2, termsOf(), 10);
@@ -105,7 +105,7 @@ table('the highest priority comes first, then the job that is due longest', () =
   assert.is(jobs.firstDue(), Number.POSITIVE_INFINITY);
 });
 
-table('a job that fails is tried again after a pause that doubles, then set aside', () => {
+table('a failing job is retried with a doubling backoff, then marked as failed', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 0);
   const pauses = [100, 200].map((pause) => {
@@ -119,11 +119,11 @@ table('a job that fails is tried again after a pause that doubles, then set asid
   const [failed] = jobs.list('failed');
   assert.equal([failed.attempt, failed.error, jobs.waiting], [3, 'never', 0]);
   jobs.add('a', 2, termsOf(), 0);
-  assert.is(taken(jobs, 0).attempt, 1, 'it begins anew');
+  assert.is(taken(jobs, 0).attempt, 1, 'the job starts over');
   assert.is(jobs.failed, 0);
 });
 
-table('the last 1,000 failures are kept', () => {
+table('the last 1,000 failed jobs are retained', () => {
   const jobs = new Jobs<number>();
   for (let i = 0; i < 1002; i++) {
     jobs.add(`${i}`, i, termsOf({ retries: 0 }), 0);
@@ -132,7 +132,7 @@ table('the last 1,000 failures are kept', () => {
   assert.equal([jobs.failed, keysOf(jobs, 'failed')[0]], [1000, '2']);
 });
 
-table('a thread that ends uses up an attempt, and its jobs are for others', () => {
+table("a thread's crash costs its jobs an attempt, and other threads can take them", () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf({ retries: 1 }), 0);
   jobs.add('b', 2, termsOf(), 0);
@@ -140,16 +140,16 @@ table('a thread that ends uses up an attempt, and its jobs are for others', () =
   assert.equal(jobs.workers(), [ANNE, BERT].map(firstSessionOf));
   assert.equal(jobs.keysOf(ANNE), ['a']);
   jobs.end(ANNE, 50, ['a', 'b']);
-  assert.ok(jobs.runningJob(runOf(b)), 'that of another thread stays with it');
+  assert.ok(jobs.runningJob(runOf(b)), 'another thread retains its job');
   assert.not(jobs.finish(runOf(a), 60), 'the thread has lost it');
   jobs.finish(runOf(b), 60);
   const again = taken(jobs, 150, BERT);
   assert.equal([again.key, again.attempt, again.error], ['a', 2, THREAD_ENDED]);
   jobs.end(BERT, 200, ['a']);
-  assert.equal(keysOf(jobs, 'failed'), ['a'], 'it may be what ends its threads');
+  assert.equal(keysOf(jobs, 'failed'), ['a'], 'the job may have caused the crashes');
 });
 
-table('a thread that has lost a job ends it no more: the next attempt is not its own', () => {
+table('a thread that has lost a job cannot finish, fail or release the next attempt', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf({ backoffMs: 1 }), 0);
   const lost = runOf(taken(jobs, 0));
@@ -161,7 +161,7 @@ table('a thread that has lost a job ends it no more: the next attempt is not its
   assert.ok(jobs.finish(again, 2));
 });
 
-table('a job that is given back has lost no attempt', () => {
+table('a released job loses no attempt', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 5);
   assert.ok(jobs.giveBack(runOf(taken(jobs, 9))));
@@ -169,7 +169,7 @@ table('a job that is given back has lost no attempt', () => {
   assert.equal([again.attempt, again.dueAt], [1, 5]);
 });
 
-table('what is added again replaces a job that waits, and is due no later', () => {
+table('adding a key again replaces the waiting job, and never delays it', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 50);
   jobs.add('a', 2, termsOf({ priority: 3 }), 90);
@@ -178,7 +178,7 @@ table('what is added again replaces a job that waits, and is due no later', () =
   assert.equal([taken(jobs, 20).data, jobs.waiting], [3, 0]);
 });
 
-table('what is added while the job runs waits for its end', () => {
+table('a job that is added while its key is running waits for that run to end', () => {
   const jobs = new Jobs<number>();
   for (const end of ['finish', 'fail'] as const) {
     jobs.add('a', 1, termsOf(), 0);
@@ -194,7 +194,7 @@ table('what is added while the job runs waits for its end', () => {
   }
 });
 
-table('a job that repeats goes on at the next multiple, whatever was missed', () => {
+table('a repeating job continues at the next multiple of its interval after missed runs', () => {
   const jobs = new Jobs<number>();
   const terms = termsOf({ everyMs: 100, retries: 0 });
   jobs.add('a', 1, terms, 100);
@@ -208,7 +208,7 @@ table('a job that repeats goes on at the next multiple, whatever was missed', ()
   assert.equal([jobs.firstDue(), jobs.waiting], [900, 1], 'each start of a program may add it');
 });
 
-table('times of a job that repeats count from those that were planned', () => {
+table('repetitions are scheduled from the planned time, not from a retry', () => {
   const jobs = new Jobs<number>();
   const terms = termsOf({ everyMs: 100, backoffMs: 30 });
   jobs.add('a', 1, terms, 100);
@@ -221,14 +221,14 @@ table('times of a job that repeats count from those that were planned', () => {
   assert.is(taken(jobs, 200).data, 2);
 });
 
-table('a job without a pause may fail as often as it likes', () => {
+table('a job with a backoff of 0 can be retried thousands of times', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf({ retries: 5000, backoffMs: 0 }), 0);
   for (let i = 0; i < 2000; i++) jobs.fail(runOf(taken(jobs, 1)), 1, 'no');
   assert.equal([jobs.firstDue(), jobs.waiting], [1, 1]);
 });
 
-table('threads that are paused take nothing, and others do', () => {
+table('paused threads take no jobs, but other threads do', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 0);
   jobs.pause(0, 1);
@@ -237,7 +237,7 @@ table('threads that are paused take nothing, and others do', () => {
   assert.equal([jobs.hasWorkers(0, 1), jobs.hasWorkers(2, 2)], [false, true]);
 });
 
-table('states hold everything, whatever is changed while they are read', () => {
+table('a checkpoint contains the whole state, and later changes do not affect it', () => {
   const jobs = new Jobs<unknown>();
   jobs.add('failed', { n: 1 }, termsOf({ retries: 0 }), 0);
   jobs.fail(runOf(taken(jobs, 0)), 0, 'no');
@@ -267,50 +267,56 @@ table('states hold everything, whatever is changed while they are read', () => {
 
 const SEED = Number(process.env.SEED ?? 1);
 
-table(`thousands of jobs stay in order, and trials leave no trace, SEED=${SEED}`, () => {
-  const random = new Random(SEED);
-  const jobs = new Jobs<number>();
-  const keys = Array.from({ length: 3000 }, (_, i) => `${i}`);
-  const change = (times: number, addChance: number): void => {
-    for (let i = 0; i < times; i++) {
-      const [key, now] = [keys[random.below(keys.length)], random.below(20)];
-      const terms = termsOf({ priority: random.below(3), retries: i % 2, backoffMs: 3 });
-      if (random.chance(addChance)) jobs.add(key, i, terms, now);
-      else if (random.chance(0.9)) jobs.delete(key);
-      else if (random.chance(0.8)) jobs.take(i % 2 === 0 ? ANNE : BERT, now);
-      else if (random.chance(0.5)) jobs.take(ANNE, now, TAKE_ISOLATED);
-      else jobs.end(ANNE, now);
+table(
+  `thousands of jobs stay in order, and speculative changes are fully undone, SEED=${SEED}`,
+  () => {
+    const random = new Random(SEED);
+    const jobs = new Jobs<number>();
+    const keys = Array.from({ length: 3000 }, (_, i) => `${i}`);
+    const change = (times: number, addChance: number): void => {
+      for (let i = 0; i < times; i++) {
+        const [key, now] = [keys[random.below(keys.length)], random.below(20)];
+        const terms = termsOf({ priority: random.below(3), retries: i % 2, backoffMs: 3 });
+        if (random.chance(addChance)) jobs.add(key, i, terms, now);
+        else if (random.chance(0.9)) jobs.delete(key);
+        else if (random.chance(0.8)) jobs.take(i % 2 === 0 ? ANNE : BERT, now);
+        else if (random.chance(0.5)) jobs.take(ANNE, now, TAKE_ISOLATED);
+        else jobs.end(ANNE, now);
+      }
+    };
+    const lists = () => (['waiting', 'running', 'failed'] as const).map((one) => keysOf(jobs, one));
+    const onTrial = (work: () => void): void => {
+      const before = JSON.stringify([...jobs.states(), lists()]);
+      const undo = jobs.tryOut();
+      change(200, 0.5);
+      work();
+      undo();
+      assert.ok(JSON.stringify([...jobs.states(), lists()]) === before, 'the changes are undone');
+    };
+    for (const addChance of [0.9, 0.1, 0]) {
+      change(4000, addChance);
+      onTrial(() => onTrial(() => jobs.pause(0, 9)));
+      onTrial(() => jobs.apply([STOP_THREADS, [ANNE, BERT], 0]));
+      const waiting = keys
+        .flatMap((key) => jobs.get(key) ?? [])
+        .filter(({ worker, failure }) => (worker ?? failure) === undefined)
+        .sort(
+          (a, b) => b.terms.priority - a.terms.priority || a.dueAt - b.dueAt || a.number - b.number,
+        )
+        .sort((a, b) => Number(!a.isolation) - Number(!b.isolation));
+      assert.ok(
+        keysOf(jobs, 'waiting').join() === waiting.map(({ key }) => key).join(),
+        'the order',
+      );
+      assert.is(jobs.waiting, waiting.length);
+      assert.is(jobs.firstDue(), Math.min(...waiting.map(({ dueAt }) => dueAt)));
+      const next = waiting.find(({ dueAt, isolation }) => dueAt <= 5 && !isolation);
+      assert.is(jobs.next(firstSessionOf(ANNE), 5, false), next?.key);
     }
-  };
-  const lists = () => (['waiting', 'running', 'failed'] as const).map((one) => keysOf(jobs, one));
-  const onTrial = (work: () => void): void => {
-    const before = JSON.stringify([...jobs.states(), lists()]);
-    const undo = jobs.tryOut();
-    change(200, 0.5);
-    work();
-    undo();
-    assert.ok(JSON.stringify([...jobs.states(), lists()]) === before, 'the trial is taken back');
-  };
-  for (const addChance of [0.9, 0.1, 0]) {
-    change(4000, addChance);
-    onTrial(() => onTrial(() => jobs.pause(0, 9)));
-    onTrial(() => jobs.apply([STOP_THREADS, [ANNE, BERT], 0]));
-    const waiting = keys
-      .flatMap((key) => jobs.get(key) ?? [])
-      .filter(({ worker, failure }) => (worker ?? failure) === undefined)
-      .sort(
-        (a, b) => b.terms.priority - a.terms.priority || a.dueAt - b.dueAt || a.number - b.number,
-      )
-      .sort((a, b) => Number(!a.isolation) - Number(!b.isolation));
-    assert.ok(keysOf(jobs, 'waiting').join() === waiting.map(({ key }) => key).join(), 'the order');
-    assert.is(jobs.waiting, waiting.length);
-    assert.is(jobs.firstDue(), Math.min(...waiting.map(({ dueAt }) => dueAt)));
-    const next = waiting.find(({ dueAt, isolation }) => dueAt <= 5 && !isolation);
-    assert.is(jobs.next(firstSessionOf(ANNE), 5, false), next?.key);
-  }
-});
+  },
+);
 
-table('each job keeps its terms, however many different ones there are', () => {
+table('each job retains its terms, however many distinct terms there are', () => {
   const jobs = new Jobs<number>();
   const pauses = [-0, ...Array(5000).keys()];
   for (const [i, backoffMs] of pauses.entries()) jobs.add(`${i}`, i, termsOf({ backoffMs }), 0);
@@ -326,7 +332,7 @@ table('a released attempt cannot end the next attempt, which has the same number
   assert.equal([jobs.finish(released, 1), jobs.fail(released, 1, 'no')], [false, false]);
 });
 
-table('a stop refunds every attempt, and refuses a take that was in flight', () => {
+table('a stop refunds every attempt, and rejects a take that was in flight', () => {
   const jobs = new Jobs<number>();
   for (const key of ['a', 'b', 'c']) jobs.submit(key, 1, 0, { retries: 0 });
   for (const thread of [ANNE, BERT, REMOTE]) taken(jobs, 0, thread);
@@ -351,7 +357,7 @@ table('a thread that leaves releases its jobs under all its sessions, and leaves
   assert.equal([jobs.waiting, [...jobs.flaggedThreads()]], [2, []]);
 });
 
-table('the flags of threads are bounded', () => {
+table('the number of flagged threads is bounded', () => {
   const jobs = new Jobs<number>();
   jobs.apply([STOP_THREADS, [...Array(5000).keys()], 0]);
   assert.is([...jobs.flaggedThreads()].length, 4096);
@@ -389,18 +395,21 @@ table('one crash does not isolate jobs that have retries left', () => {
   assert.equal([jobs.take(BERT, HOUR)?.attempt, jobs.take(BERT, HOUR)?.attempt], [2, 2]);
 });
 
-table('the last job of a thread that is recovered in batches was not alone', () => {
-  const jobs = new Jobs<number>();
-  for (const key of ['a', 'b']) jobs.submit(key, 1, 0, { retries: 0 });
-  for (const _ of ['a', 'b']) taken(jobs, 0);
-  for (const key of ['a', 'b']) jobs.end(ANNE, 0, [key]);
-  assert.equal([jobs.waiting, jobs.failed], [2, 0]);
+table(
+  'the last job of a thread that is recovered in batches does not count as running alone',
+  () => {
+    const jobs = new Jobs<number>();
+    for (const key of ['a', 'b']) jobs.submit(key, 1, 0, { retries: 0 });
+    for (const _ of ['a', 'b']) taken(jobs, 0);
+    for (const key of ['a', 'b']) jobs.end(ANNE, 0, [key]);
+    assert.equal([jobs.waiting, jobs.failed], [2, 0]);
 
-  const first = runOf(taken(jobs, 0, BERT));
-  assert.is(jobs.take(ANNE, 0, TAKE_ISOLATED), undefined, 'one isolated job per process');
-  assert.is(jobs.take(REMOTE, 0, TAKE_ISOLATED)?.key, 'b');
-  assert.ok(jobs.finish(first, 0));
-});
+    const first = runOf(taken(jobs, 0, BERT));
+    assert.is(jobs.take(ANNE, 0, TAKE_ISOLATED), undefined, 'one isolated job per process');
+    assert.is(jobs.take(REMOTE, 0, TAKE_ISOLATED)?.key, 'b');
+    assert.ok(jobs.finish(first, 0));
+  },
+);
 
 /** Jobs without retries that one crash has isolated. */
 function isolatedJobs(...keys: string[]): Jobs<number> {
@@ -417,16 +426,19 @@ function restored<T>(jobs: Jobs<T>): Jobs<T> {
   return copy;
 }
 
-table('a job that never finds an idle thread fails at last, and the long job does not', () => {
-  let jobs = isolatedJobs('long', 'poison');
-  let crashes = 0;
-  for (; jobs.failed === 0 && crashes < 20; crashes++) {
-    for (const hasJoined of [false, true]) jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
-    jobs = restored(jobs);
-    jobs.end(ANNE, 0);
-  }
-  assert.equal([crashes, keysOf(jobs, 'failed'), jobs.get('long')?.attempt], [5, ['poison'], 0]);
-});
+table(
+  'a crashing job that never finds an idle thread eventually fails, and the long job does not',
+  () => {
+    let jobs = isolatedJobs('long', 'poison');
+    let crashes = 0;
+    for (; jobs.failed === 0 && crashes < 20; crashes++) {
+      for (const hasJoined of [false, true]) jobs.take(ANNE, 0, TAKE_ISOLATED, hasJoined);
+      jobs = restored(jobs);
+      jobs.end(ANNE, 0);
+    }
+    assert.equal([crashes, keysOf(jobs, 'failed'), jobs.get('long')?.attempt], [5, ['poison'], 0]);
+  },
+);
 
 table('a crash counts against an isolated job only if it has been alone since its take', () => {
   const jobs = isolatedJobs('a', 'b');
@@ -445,7 +457,7 @@ table('a crash counts against an isolated job only if it has been alone since it
   assert.equal(keysOf(jobs, 'failed'), ['a']);
 });
 
-table('a failed migration leaves the flag of a drain', () => {
+table('a failed migration does not clear the flag set by drain()', () => {
   const jobs = new Jobs<number>();
   jobs.apply([FLAG_THREADS, [ANNE], ThreadFlag.ENDING]);
   for (const code of [FLAG_THREADS, UNFLAG_THREADS] as const) {
@@ -474,7 +486,7 @@ const INTERRUPTIONS: Record<string, (jobs: Jobs<string>, run: Run) => unknown> =
 };
 
 for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
-  table(`a successor keeps its time, and the job is retried, after ${name}`, () => {
+  table(`a successor retains its due time, and the job is retried, after ${name}`, () => {
     const jobs = new Jobs<string>();
     jobs.submit('a', 'today', 0);
     const run = runOf(taken(jobs, 0));
@@ -509,22 +521,25 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
   });
 }
 
-table('a job that fails for good passes its error to what follows, until a run succeeds', () => {
-  for (const everyMs of [undefined, 100]) {
-    const jobs = new Jobs<number>();
-    jobs.submit('a', 1, 0, { retries: 0, everyMs });
-    const run = runOf(taken(jobs, 100));
-    jobs.submit('a', 2, 100, { delayMs: everyMs ?? 100, everyMs });
-    jobs.fail(run, 100, 'the reason');
-    jobs.submit('a', 2, 100, { delayMs: everyMs ?? 100, everyMs });
-    assert.equal(
-      [jobs.get('a')?.error, jobs.get('a')?.attempt, jobs.firstDue()],
-      ['the reason', 0, 200],
-    );
-    jobs.finish(runOf(taken(jobs, 200)), 200);
-    assert.is(jobs.get('a')?.error, undefined);
-  }
-});
+table(
+  'a permanently failed job passes its error to the next job of its key, until a run succeeds',
+  () => {
+    for (const everyMs of [undefined, 100]) {
+      const jobs = new Jobs<number>();
+      jobs.submit('a', 1, 0, { retries: 0, everyMs });
+      const run = runOf(taken(jobs, 100));
+      jobs.submit('a', 2, 100, { delayMs: everyMs ?? 100, everyMs });
+      jobs.fail(run, 100, 'the reason');
+      jobs.submit('a', 2, 100, { delayMs: everyMs ?? 100, everyMs });
+      assert.equal(
+        [jobs.get('a')?.error, jobs.get('a')?.attempt, jobs.firstDue()],
+        ['the reason', 0, 200],
+      );
+      jobs.finish(runOf(taken(jobs, 200)), 200);
+      assert.is(jobs.get('a')?.error, undefined);
+    }
+  },
+);
 
 table('adding a repeating job again adds no run, whether it is waiting or running', () => {
   const jobs = new Jobs<number>();
@@ -615,7 +630,7 @@ const isUnsupported =
   (error: { code?: string; message: string }): boolean =>
     error.code === 'ERR_UNSUPPORTED' && error.message.includes(`type=jobs, ${text}`);
 
-table('an unknown operation is refused, by apply and by feeds', () => {
+table('apply and change feeds reject an unknown operation', () => {
   const unknown: [unknown, string][] = [
     [[99, 'a', 1, 1], 'operation=99'],
     [['length'], 'operation=string'],
@@ -631,7 +646,7 @@ table('an unknown operation is refused, by apply and by feeds', () => {
   }
 });
 
-table('an unknown part of a checkpoint is refused', () => {
+table('rejects an unknown element of a checkpoint', () => {
   const own = [1, 0, 0, 0, 0, undefined, 0];
   const job = ['a', 1, 0, undefined, undefined, undefined];
   const unknown = [

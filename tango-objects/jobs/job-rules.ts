@@ -45,7 +45,10 @@ import type { JobTable } from './job-table.ts';
 import { blankTerms } from './job-terms.ts';
 
 export const THREAD_ENDED = 'the thread that ran it has ended';
-/** An isolated job that finds no idle thread fails at this many shared crashes. */
+/**
+ * An isolated job that finds no idle thread fails permanently after this many shared crashes. A crash is
+ * shared if other jobs were running too, so that its cause is unknown.
+ */
 const SHARED_CRASHES_MAX = 5;
 
 /** An attempt that ended because its thread crashed. */
@@ -103,7 +106,7 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
   }
 }
 
-/** False if applyOperation() would change nothing, so that the operation need not be appended. */
+/** Returns false if applyOperation() would change nothing, in which case the operation is not appended. */
 export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boolean {
   switch (operation[0]) {
     case TAKE:
@@ -120,12 +123,12 @@ export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boole
   }
 }
 
-/** The current attempt of a running job. */
+/** Identifies the current attempt of a running job. */
 export function runOf({ key, number, attempt, worker }: JobEntry<unknown>): Run {
   return [key, number, attempt, worker!];
 }
 
-/** The attempt that an operation names. */
+/** Returns the attempt that an operation refers to. */
 export function runIn(operation: readonly [number, ...Run, ...unknown[]]): Run {
   return [operation[1], operation[2], operation[3], operation[4]];
 }
@@ -167,13 +170,16 @@ function complete<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   else table.set(table.create(job.key, next));
 }
 
-/** `job` already has the error of the attempt. */
+/** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
 function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   if (job.attempt > job.terms.retries) failForGood(table, job, now);
   else requeue(table, { ...job, dueAt: now + backoffOf(job) }, now);
 }
 
-/** A key has one job, so a following job inherits the error. */
+/**
+ * Marks a job as failed. A key has only one job, so if a successor or repetition follows, that job takes
+ * the key and inherits the error.
+ */
 function failForGood<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   const next = following(job, now);
   if (next === undefined) {
@@ -184,7 +190,7 @@ function failForGood<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void
   table.set({ ...table.create(job.key, next), error: job.error, isolation });
 }
 
-/** The attempt does not count. */
+/** Requeues a running job without counting its attempt. */
 function release<T>(table: JobTable<T>, job: JobEntry<T>, now: number): void {
   requeue(table, { ...job, attempt: job.attempt - 1, wasReleased: true }, now);
 }
@@ -197,14 +203,14 @@ function releaseAll<T>(table: JobTable<T>, thread: number, now: number): void {
   for (const key of table.keysOf(thread)) release(table, table.get(key)!, now);
 }
 
-/** The flag refuses a take that one of the threads had already sent. */
+/** Releases the threads' jobs. The STOPPED flag rejects any take that these threads have already sent. */
 function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): void {
   const stopped = threads.filter((thread) => !table.hasFlag(thread, ThreadFlag.CRASHED));
   for (const thread of stopped) releaseAll(table, thread, now);
   table.addFlag(stopped, ThreadFlag.STOPPED);
 }
 
-/** The thread has ended without closing the log. `keys`: some or all of its jobs. */
+/** Handles the jobs of a thread that exited without closing the log. `keys` is some or all of its jobs. */
 function recover<T>(
   table: JobTable<T>,
   thread: number,
@@ -212,7 +218,7 @@ function recover<T>(
   keys: readonly string[],
 ): CrashedAttempt<T>[] {
   const { length } = table.keysOf(thread);
-  // As a flag, so that it also holds for the last of several batches.
+  // Stored as a flag, so that it still applies when a later RECOVER handles the thread's last job.
   if (length > 1) table.addFlag([thread], ThreadFlag.CONCURRENT);
   const wasAlone = !table.hasFlag(thread, ThreadFlag.CONCURRENT);
   const wasOrderly =
@@ -254,7 +260,10 @@ function crash<T>(table: JobTable<T>, job: JobEntry<T>, now: number, wasAlone: b
   return retriesLeft + 1;
 }
 
-/** The job has finished, so it is never retried. Its error goes to the job that has its key now, if any. */
+/**
+ * Records an error thrown after finish(). The job is not retried. If the key has a new job, that job gets
+ * the error. Otherwise the error is listed as a failed job.
+ */
 function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const [, key, data, attempt, dueAt, error] = operation;
   const current = table.get(key);

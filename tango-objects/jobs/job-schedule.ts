@@ -1,4 +1,4 @@
-/** When a job is due: after `add`, after a failed attempt, and after a run of a repeating job. All pure. */
+/** Pure functions that compute when a job is due: after `add`, a failed attempt, or a repeating job's run. */
 import { keep } from '../base/stored-value.ts';
 import type { JobEntry, Next } from './job-entry.ts';
 import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
@@ -10,7 +10,7 @@ const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;
 
-/** What the operation adds. `current`: the waiting or running job with the same key. */
+/** Returns the job that the operation adds. `current` is the waiting or running job with the same key. */
 export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefined): Next<T> {
   const [, , data, now] = operation;
   const terms = blankTerms();
@@ -28,7 +28,7 @@ export function submitted<T>(operation: Submit<T>, current: JobEntry<T> | undefi
   return { data: keep(data), dueAt, terms };
 }
 
-/** The job with `added` as its successor. A job has one successor, so an earlier successor is replaced. */
+/** Returns the job with `added` as its successor, which replaces any earlier successor. */
 export function withSuccessor<T>(job: JobEntry<T>, added: Next<T>): JobEntry<T> {
   const before = job.next;
   let { dueAt } = added;
@@ -40,8 +40,9 @@ export function withSuccessor<T>(job: JobEntry<T>, added: Next<T>): JobEntry<T> 
 }
 
 /**
- * For a job that waits for another attempt. A successor that is already due replaces the job, and so does a
- * new version of a repeating job. Any other successor keeps its time and waits for the job to end.
+ * Merges the successor into a job that is waiting for another attempt. A successor that is already due
+ * replaces the job, and so does a new version of a repeating job. Any other successor retains its due time
+ * and waits for the job to end.
  */
 export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   const { next } = job;
@@ -51,7 +52,11 @@ export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   return replaced({ ...job, next: undefined }, next, now, true);
 }
 
-/** A waiting job after `added` has replaced its data and options. `hasBegun`: its run is unfinished. */
+/**
+ * Returns a waiting job with the data and options of `added`.
+ *
+ * @param hasBegun True if the job's current run has started and is unfinished.
+ */
 export function replaced<T>(
   job: JobEntry<T>,
   added: Next<T>,
@@ -76,7 +81,10 @@ export function replaced<T>(
   return at(dueAt);
 }
 
-/** What follows a job that has ended for good: its successor, its next repetition, or nothing. */
+/**
+ * Returns what follows a finished or permanently failed job: its successor, its next repetition, or
+ * undefined.
+ */
 export function following<T>(job: JobEntry<T>, now: number): Next<T> | undefined {
   const { next, plannedAt } = job;
   const { everyMs } = job.terms;
@@ -87,7 +95,7 @@ export function following<T>(job: JobEntry<T>, now: number): Next<T> | undefined
   return { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
 }
 
-/** The pause after the job's current attempt, in milliseconds. */
+/** Returns the delay before the job's next retry, in milliseconds. */
 export function backoffOf({ attempt, terms: { backoffMs } }: JobEntry<unknown>): number {
   const doubled = backoffMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX);
   return Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX));

@@ -24,7 +24,7 @@ export function stopAtClose(views: Views): number[] {
   const { client } = views;
   const threads = ownedThreads(views);
   const others = threads.filter((thread) => thread !== client.incarnation);
-  // A log in memory ends with its owner, and so do its jobs.
+  // An in-memory log disappears with its owner, so its jobs need not be released.
   if (client.memory.capabilities.outlivesProcess) void stopThreads(views, others);
   return threads;
 }
@@ -69,7 +69,7 @@ export async function stopThreads(views: Views, threads: readonly number[]): Pro
   if (threads.length > 0) await writeToAll(views, [STOP_THREADS, threads, Date.now()]);
 }
 
-/** If this thread owns the log: all attached threads that are alive. Otherwise none. */
+/** Returns all live attached threads if this thread owns the log, and an empty list otherwise. */
 function ownedThreads({ client, link }: Views): number[] {
   const { threads, sizes } = client.memory;
   if (link.thread !== sizes.actorThreads) return [];
@@ -88,14 +88,14 @@ function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknow
   return Promise.allSettled(jobsObjects(views).map(write));
 }
 
-/** The ids of all jobs objects; none if this thread cannot write now. */
+/** Returns the ids of all jobs objects, or an empty list if this thread cannot write now. */
 function jobsObjects(views: Views): number[] {
   if (!views.gate.isOpen || views.client.isMoving) return [];
   try {
     if (views.transactions.isInBody || views.playback.isApplying) return [];
     views.play();
   } catch {
-    // The objects that this thread already knows are still stopped.
+    // Playback failed. Continue with the objects that this thread already knows.
   }
   const entries = [...views.directory.entries.values()];
   return entries.filter(({ type }) => type === TangoJobs.typeName).map(({ id }) => id);

@@ -1,6 +1,6 @@
 /**
  * The state of a TangoJobs: its jobs, indexed by state, and what is known about the threads that run them.
- * The transitions are in job-rules.ts. A trial and a checkpoint begin in O(1), however many jobs there are.
+ * The transitions are in job-rules.ts. Starting a speculative change or a checkpoint costs O(1).
  */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
@@ -16,7 +16,10 @@ import { decodeState, encodeStates } from './job-state.ts';
 const FAILED_MAX = 1000;
 /** How many drained processes are remembered: more than a cluster has at once. */
 const PAUSES_MAX = 256;
-/** How many threads have flags. Flags are removed after their thread has ended, if the object is open. */
+/**
+ * The maximum number of flagged threads. A thread's flags are removed after it exits, if the object is
+ * open.
+ */
 const FLAGGED_MAX = 4096;
 
 export type JobState = 'waiting' | 'running' | 'failed';
@@ -34,10 +37,10 @@ export class JobTable<T> {
   readonly #failed = new SortedEntries<number, string>();
   #added = 0;
   #failures = 0;
-  /** Ranges of threads that take no more jobs: first → last. */
+  /** Ranges of drained threads, which take no more jobs. Maps the first thread of a range to the last. */
   #paused: ReadonlyMap<number, number> = new Map();
   #flags: ReadonlyMap<number, number> = new Map();
-  /** On trial: what each change has replaced. */
+  /** The undo log: the entry that each speculative change has replaced. Undefined outside tryOut(). */
   #replaced: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
 
   get size(): number {
@@ -64,7 +67,7 @@ export class JobTable<T> {
     return this.#jobs.get(key) !== undefined;
   }
 
-  /** Waiting jobs come in the order in which they are taken once they are due. */
+  /** Lists the jobs in a state. Waiting jobs come in the order in which they are taken once they are due. */
   *list(state: JobState): Iterable<JobEntry<T>> {
     if (state === 'waiting') {
       yield* this.#entries(this.#isolated.keys());
@@ -76,20 +79,20 @@ export class JobTable<T> {
     } else yield* this.#entries(allOf(this.#failed.cursor(), ({ value }) => value));
   }
 
-  /** The earliest `dueAt` of a waiting job; Infinity if there is none. */
+  /** Returns the earliest `dueAt` of a waiting job, or Infinity if no job is waiting. */
   firstDue(): number {
     const queues = [this.#scheduled, this.#immediate, this.#isolated];
     return Math.min(...queues.map((queue) => queue.firstDue()));
   }
 
-  /** From when on next() finds a job for the thread; Infinity if no job is waiting for it. */
+  /** Returns the earliest time at which next() finds a job for the thread, or Infinity if there is no job. */
   dueAt(thread: number, isIsolated: boolean): number {
     if (!this.#mayTake(thread, isIsolated)) return Number.POSITIVE_INFINITY;
     if (isIsolated) return this.#isolated.firstDue();
     return this.#immediate.size > 0 ? Number.NEGATIVE_INFINITY : this.#scheduled.firstDue();
   }
 
-  /** The key of the job that the worker would take now, among either the isolated jobs or the others. */
+  /** Returns the key of the isolated or ordinary job that the worker would take now. */
   next(worker: SessionId, now: number, isIsolated: boolean): string | undefined {
     if (!this.#mayTake(incarnationOf(worker), isIsolated)) return undefined;
     if (isIsolated) return this.#isolated.next(now);
@@ -99,7 +102,7 @@ export class JobTable<T> {
     return precedes(this.get(immediate)!, this.get(scheduled)!) ? immediate : scheduled;
   }
 
-  /** The job, if this attempt is still running. */
+  /** Returns the job if this attempt is still running. */
   runningJob([key, number, attempt, worker]: Run): JobEntry<T> | undefined {
     const job = this.#jobs.get(key);
     const isRunning = job?.worker === worker && job.number === number && job.attempt === attempt;
@@ -157,7 +160,7 @@ export class JobTable<T> {
     this.#flags = flags;
   }
 
-  /** A job with the next number, which is not in the table until it is set. */
+  /** Returns a job with the next sequence number. The job is not in the table until set() is called. */
   create(key: string, next: Next<T>): JobEntry<T> {
     return newJob(key, ++this.#added, next);
   }
@@ -167,7 +170,7 @@ export class JobTable<T> {
     this.#replace(job.key, this.#jobs.get(job.key), job);
   }
 
-  /** Sets the job as the most recent failed job. */
+  /** Stores the job as the most recently failed job. */
   setFailed(job: JobEntry<T>): void {
     this.set({ ...job, worker: undefined, failure: ++this.#failures });
   }
@@ -186,7 +189,7 @@ export class JobTable<T> {
     return job !== undefined;
   }
 
-  /** What follows is on trial, until the returned function takes it back. */
+  /** Makes the following changes speculative. The returned function undoes them. */
   tryOut(): Undo {
     const below = this.#replaced;
     const replaced = (this.#replaced ??= []);
@@ -215,7 +218,7 @@ export class JobTable<T> {
     return encodeStates(counters, this.#flags, this.#jobs.frozen());
   }
 
-  /** Takes one element of states(). Throws ERR_UNSUPPORTED for an unknown element. */
+  /** Restores one element of states(). Throws ERR_UNSUPPORTED for an unknown element. */
   restore(element: unknown): void {
     const state = decodeState<T>(element);
     if ('job' in state) this.set(state.job);
@@ -231,13 +234,19 @@ export class JobTable<T> {
     return new JobQueue((key) => this.#jobs.numberOf(key));
   }
 
-  /** A job without a delay is due whatever the clock shows, so a clock that is set back cannot stall it. */
+  /**
+   * Returns the queue of a waiting job. A job without a delay goes to `#immediate`, where it is always due,
+   * so a clock that is set back cannot stall it.
+   */
   #queueOf({ isolation, attempt, terms }: JobEntry<T>): JobQueue {
     if (isolation !== undefined) return this.#isolated;
     return attempt === 0 && terms.isImmediate ? this.#immediate : this.#scheduled;
   }
 
-  /** One thread of a process runs isolated jobs at a time, because a job may crash the whole process. */
+  /**
+   * Returns true if the thread may take a job. Only one thread per process runs isolated jobs at a time,
+   * because a job may crash the whole process.
+   */
   #mayTake(thread: number, isIsolated: boolean): boolean {
     if (isIsolated) {
       if (this.#isolated.size === 0) return false;
@@ -253,7 +262,10 @@ export class JobTable<T> {
     for (const key of keys) yield this.#jobs.get(key)!;
   }
 
-  /** A queue reads the numbers of its jobs, so a job leaves its queue BEFORE its entry changes. */
+  /**
+   * Replaces or removes an entry and updates the indexes. A queue reads the numbers of its jobs, so a job
+   * must leave its queue BEFORE its entry changes.
+   */
   #replace(key: string, before: JobEntry<T> | undefined, job: JobEntry<T> | undefined): void {
     const running = this.#running;
     this.#replaced?.push({ key, before });
@@ -275,7 +287,7 @@ export class JobTable<T> {
   }
 }
 
-/** The order of a JobQueue. */
+/** Returns true if `one` sorts before `other` in a JobQueue. */
 function precedes<T>(one: JobEntry<T>, other: JobEntry<T>): boolean {
   const order = other.terms.priority - one.terms.priority || one.dueAt - other.dueAt;
   return (order || one.number - other.number) < 0;

@@ -1,6 +1,6 @@
 /**
- * The loops of work() in this thread, one for each unit of concurrency. Each loop runs one job after the
- * other. Idle loops form a queue, and only the first of them waits for the next job.
+ * The loops of work() in this thread, one for each unit of concurrency. Each loop runs one job at a time.
+ * Idle loops form a queue, and only the loop at its head waits for the next job.
  */
 
 import { abortedError } from '../../common/arguments.ts';
@@ -11,14 +11,18 @@ import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { Attempt, RunJob, RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 
-/** The longest delay of a timer. */
+/** The longest delay that setTimeout() supports. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** What the loops need from their TangoJobs. */
 export interface JobSource {
-  /** When the next isolated, or ordinary, job is due for this thread; Infinity if there is none. */
+  /**
+   * Returns when the next isolated or ordinary job is due for this thread, or Infinity if there is no job.
+   */
   dueAt(isIsolated: boolean): number;
-  /** Resolves once `isDone` returns true. It is called after each change, and many times a second anyway. */
+  /**
+   * Resolves once `isDone` returns true. `isDone` is called after each change, and also polled frequently.
+   */
   until(isDone: () => boolean, signal: AbortSignal): Promise<unknown>;
 }
 
@@ -38,7 +42,7 @@ export class JobWorkers<T> {
       try {
         await this.#jobs.run(await this.#next(signal), run, signal);
       } catch (error) {
-        // Also after an abort: the result of the last job may not be on the disk.
+        // Reported even after an abort, because the result of the last job may not be durable.
         if (codeOf(error) === 'ERR_DISK_FAILED') throw error;
         if (signal.aborted || codeOf(error) === 'ERR_CLOSED') return;
         if (isPermanent(error)) throw error;
@@ -47,6 +51,7 @@ export class JobWorkers<T> {
     }
   }
 
+  /** Waits for this loop to reach the head of the queue and for a job to be due, then takes the job. */
   async #next(signal: AbortSignal): Promise<Attempt<T>> {
     for (let isBack = false; ; isBack = true) {
       await this.#line.stand(signal, isBack);
@@ -82,7 +87,7 @@ export class JobWorkers<T> {
     const dueAt = this.#source.dueAt(false);
     const isDone = (): boolean => this.#choose() !== undefined || this.#source.dueAt(false) < dueAt;
     const waitMs = dueAt - Date.now();
-    // No timer is needed, and a timer with its own signal would cost more than the next job.
+    // Skip the timer when it is not needed: with its own signal it would cost more than the next job.
     if (waitMs <= 0 || waitMs > TIMER_MS_MAX)
       return void (await this.#source.until(isDone, signal));
     const wait = new AbortController();

@@ -1,9 +1,9 @@
-/** A job, as the function of `work` receives it. */
+/** The job object that `work` passes to its function. */
 import { TangoError } from '../../common/tango-error.ts';
 import { ownCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
 
-/** Connects a job with its attempt. The finish calls return false if the thread no longer has the job. */
+/** Connects a Job to its attempt. The finish calls return false if the thread no longer owns the job. */
 export interface JobControl {
   signal(): AbortSignal;
   isInBody(): boolean;
@@ -11,11 +11,13 @@ export interface JobControl {
   finishSync(): boolean;
 }
 
+/** One attempt at a job, as the function passed to {@link TangoJobs.work} receives it. */
 export class Job<T = unknown> {
+  /** The job's key: the `key` option of `add`, or a generated key. */
   readonly key: string;
-  /** A separate copy for each attempt. */
+  /** The data that was passed to `add`. Each attempt gets its own copy. */
   readonly data: T;
-  /** The number of this attempt, from 1. An attempt that a shutdown interrupted is not counted. */
+  /** The number of this attempt, starting at 1. An attempt interrupted by an orderly stop is not counted. */
   readonly attempt: number;
   readonly #control: JobControl;
 
@@ -28,31 +30,57 @@ export class Job<T = unknown> {
   }
 
   /**
-   * Aborted when the thread loses the job: the job was deleted, its object was dropped, the log or the pool
-   * was closed, or the process was cut off from the cluster. A computation that never awaits can poll
-   * `job.signal.aborted`, if it reads this property each time.
+   * A signal that is aborted when this thread loses the job. After that, the function's result or error is
+   * ignored. `signal.reason.code` gives the cause:
+   *
+   *  - `ERR_SESSION_EXPIRED`: the job was deleted, or the process was cut off from its cluster.
+   *  - `ERR_DROPPED`: the jobs object was dropped.
+   *  - `ERR_CLOSED`: the log or the thread's pool was closed.
+   *
+   * A computation that never awaits can poll `job.signal.aborted` outside a transaction. It must read
+   * `job.signal` each time, because reading the property checks the log.
    */
   get signal(): AbortSignal {
     return this.#control.signal();
   }
 
   /**
-   * Ends the job before its function returns. In a transaction the job is finished if and only if the
-   * transaction takes effect. Throws ERR_SESSION_EXPIRED if the thread has lost the job, which fails the
-   * transaction around it.
+   * Finishes the job before its function returns. In a transaction, the job is finished if and only if the
+   * transaction commits, so the transaction's changes take effect exactly once.
+   *
+   * @throws `ERR_SESSION_EXPIRED`, or the reason of {@link signal}, if this thread has lost the job. The
+   *   enclosing transaction then has no effect.
    */
   async finish(): Promise<void> {
     if (this.#control.isInBody()) return this.finishSync();
     if (!(await this.#control.finish())) throw lostError(this.key);
   }
 
-  /** As finish; blocks. */
+  /**
+   * Finishes the job as part of the enclosing transaction. Outside a transaction, blocks until the change
+   * is in the log. See {@link finish}.
+   *
+   * @example
+   * ```js
+   * const [mail, receipts] = [await tango.jobs('mail'), await tango.map('receipts')];
+   * await mail.add({ order: 7 });
+   * const stop = new AbortController();
+   * await mail.work(async (job) => {
+   *   await tango.transact(() => {
+   *     receipts.setSync(job.data.order, 'sent');
+   *     job.finishSync();
+   *   });
+   *   stop.abort();
+   * }, { signal: stop.signal });
+   * console.log(receipts.get(7)); // sent
+   * ```
+   */
   finishSync(): void {
     if (!this.#control.finishSync()) throw lostError(this.key);
   }
 }
 
 export function lostError(key: string): TangoError {
-  const text = `the job was deleted, or another thread has it: key=${JSON.stringify(key)}`;
+  const text = `the job was deleted, or another thread has taken it: key=${JSON.stringify(key)}`;
   return new TangoError('ERR_SESSION_EXPIRED', text);
 }

@@ -31,7 +31,7 @@ import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
 /** How often the log is read while jobs run. A subscription would slow down every writer. */
 const POLL_MS = 20;
-/** How often a function reads `job.signal` to test it and subscribe to it. More reads are polling. */
+/** A function reads `job.signal` this many times to test it and subscribe. Further reads count as polling. */
 const SUBSCRIPTION_READS = 2;
 const LATE_PREFIX = 'after the job had finished: ';
 
@@ -43,7 +43,7 @@ export interface JobsContext<T> {
   readonly sessions: Sessions;
   table(): JobTable<T>;
   now(): number;
-  /** Brings the view up to date. Throws if it cannot be read. */
+  /** Brings the view up to date. Throws if the view cannot be read. */
   refresh(): void;
   isInBody(): boolean;
   change<R>(operation: Operation<T>): Promise<R>;
@@ -52,12 +52,13 @@ export interface JobsContext<T> {
 
 export type RunJob<T> = (job: Job<T>) => unknown;
 
+/** One attempt of this thread at a job, from the take until its result is recorded. */
 export interface Attempt<T> {
   readonly entry: JobEntry<T>;
   readonly run: Run;
   readonly slot: Slot;
   readonly controller: AbortController;
-  /** 'lost': the signal is aborted, and the result of the function is ignored. */
+  /** In the state 'lost', the signal is aborted and the function's result is ignored. */
   state: 'running' | 'finished' | 'lost';
 }
 
@@ -83,17 +84,20 @@ export class RunningJobs<T> implements SlotOwner {
     return this.#taking > 0 || this.#attempts.size > 0;
   }
 
-  /** Throws ERR_CLOSED if this thread may run no more jobs, and the errors of a read. */
+  /** Throws ERR_CLOSED if this thread may run no more jobs. Also throws the errors of a read. */
   checkOpen(): void {
     const context = this.#context;
     if (context.sessions.isLogClosed) throw closedError();
     context.refresh();
     if (context.table().hasFlag(context.thread, ThreadFlag.STOPPED)) {
-      throw new TangoError('ERR_CLOSED', 'the log is closed, or the pool of this thread');
+      throw new TangoError('ERR_CLOSED', "the log or this thread's pool is closed");
     }
   }
 
-  /** Resolves once the take is as durable as the object requires; to undefined if no job was left. */
+  /**
+   * Takes the next job. Resolves once the take is as durable as the object requires, or to undefined if no
+   * job was left.
+   */
   async take(kind: TakeKind): Promise<Attempt<T> | undefined> {
     const { sessions, change, now } = this.#context;
     const slot = new Slot(this, kind);
@@ -119,12 +123,12 @@ export class RunningJobs<T> implements SlotOwner {
     this.#attempts.add(attempt);
     this.#running.set(entry.key, attempt);
     if (previous !== undefined) this.#lose(previous, lostError(entry.key));
-    // Also keeps the thread alive while a job waits for nothing but its signal.
+    // The timer also keeps the thread alive while a job waits only for its signal.
     this.#timer ??= setInterval(() => void this.#poll(), POLL_MS);
     return attempt;
   }
 
-  /** Calls `run`, unless the job is already lost, and records the result. `stop`: the signal of `work`. */
+  /** Calls `run`, unless the job is already lost, and records the result. `stop` is the signal of `work`. */
   async run(attempt: Attempt<T>, run: RunJob<T>, stop: AbortSignal): Promise<void> {
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
@@ -144,7 +148,7 @@ export class RunningJobs<T> implements SlotOwner {
     }
   }
 
-  /** Call from apply() when the log says that the attempt has finished, but not on trial. */
+  /** Marks an attempt as finished. Called from apply(), but not for a speculative change. */
   finished(run: Run): void {
     const attempt = this.#running.get(run[0]);
     if (attempt?.run.every((part, i) => part === run[i]) !== true) return;
@@ -152,11 +156,11 @@ export class RunningJobs<T> implements SlotOwner {
     this.#running.delete(run[0]);
   }
 
-  /** Call from apply() when these jobs, by default all, may have been taken away from this thread. */
+  /** Schedules a check of these jobs (by default all). Called from apply() when they may have been lost. */
   checkSoon(keys: Iterable<string> = this.#running.keys()): void {
     for (const key of keys) {
       const attempt = this.#running.get(key);
-      // Not at once: apply() may run on trial, and abort listeners may use the log.
+      // Deferred, because apply() may be speculative and abort listeners may use the log.
       if (attempt !== undefined) void Promise.resolve().then(() => this.#check(attempt));
     }
   }
@@ -173,13 +177,16 @@ export class RunningJobs<T> implements SlotOwner {
     }
   }
 
-  /** Call BEFORE this thread closes the log. A failure leaves the jobs to the recovery of dead threads. */
+  /**
+   * Releases and aborts this thread's jobs. Call BEFORE the thread closes the log. If a write fails, the
+   * jobs are recovered like the jobs of a dead thread.
+   */
   leave(): void {
     const { table, thread, change, now } = this.#context;
     const isKnown =
       table().keysOf(thread).length > 0 || [...table().flaggedThreads()].includes(thread);
     if (this.isBusy || isKnown) {
-      // One by one, so that feeds name the jobs. LEAVE follows the takes that are in flight.
+      // Released one by one, so that change feeds name the jobs. LEAVE also covers takes still in flight.
       for (const { run } of this.#running.values())
         change([RELEASE, ...run, now()]).catch(() => {});
       change([LEAVE, thread, now()]).catch(() => {});
@@ -197,7 +204,7 @@ export class RunningJobs<T> implements SlotOwner {
     if (this.#flagging !== undefined || table().hasFlag(thread, ThreadFlag.CONCURRENT)) {
       return this.#flagging;
     }
-    // After a failure the job starts anyway, and the next job tries again.
+    // If the write fails, the job starts anyway, and the next job retries the write.
     const done = (): void => {
       this.#flagging = undefined;
     };
@@ -208,7 +215,7 @@ export class RunningJobs<T> implements SlotOwner {
   flagCrashed(): void {
     const { thread, changeSync } = this.#context;
     try {
-      // A full disk must not keep the thread from exiting.
+      // Does not wait for the disk, because a full disk must not prevent the thread from exiting.
       changeSync([FLAG_THREADS, [thread], ThreadFlag.CRASHED], 'later');
     } catch {
       // The log is closed or full. The thread's death is still noticed.
@@ -217,18 +224,19 @@ export class RunningJobs<T> implements SlotOwner {
 
   #jobOf(attempt: Attempt<T>): Job<T> {
     const { isInBody, change, changeSync, now } = this.#context;
-    // Node creates the signal when it is first read, which costs as much as the rest of a short job.
+    // Node creates `controller.signal` lazily, at the cost of a whole short job, so avoid reading it here.
     const { controller } = attempt;
     const completion = (): Operation<T> => {
-      // This thread may have taken the released job again, under the same attempt number.
+      // The log alone cannot reject this: the thread may have retaken the job with the same attempt number.
       if (attempt.state === 'lost') throw controller.signal.reason;
       return [COMPLETE, ...attempt.run, now()];
     };
     let reads = 0;
     return new Job(attempt.entry, {
       signal: () => {
-        // Only for a computation that polls: an abort between a test of `aborted` and the subscription that
-        // follows it would be missed. In a transaction the view has uncommitted changes.
+        // Check the log only for a function that polls. Otherwise an abort between its test of `aborted`
+        // and its subscription would be missed. Never check in a transaction, where the view has
+        // uncommitted changes.
         const isPolled =
           ++reads > SUBSCRIPTION_READS && performance.now() - this.#checkedMs > 2 * POLL_MS;
         if (isPolled && !isInBody()) this.#check(attempt);
@@ -249,7 +257,7 @@ export class RunningJobs<T> implements SlotOwner {
     return attempt.state === 'running';
   }
 
-  /** Reads the log, and aborts all attempts if this thread has lost them all. Returns false in that case. */
+  /** Reads the log. If this thread has lost all its jobs, aborts their attempts and returns false. */
   #checkThread(): boolean {
     this.#checkedMs = performance.now();
     try {
@@ -265,7 +273,7 @@ export class RunningJobs<T> implements SlotOwner {
     return false;
   }
 
-  /** Playing the log makes apply() call checkSoon(). */
+  /** Plays the log, so that apply() calls checkSoon() for the jobs that may be lost. */
   async #poll(): Promise<void> {
     if (this.#attempts.size === 0) return this.#stopPolling();
     if (this.#isPolling) return;
@@ -322,7 +330,7 @@ export class RunningJobs<T> implements SlotOwner {
       if (codeOf(cause) !== 'ERR_ENTRY_TOO_LARGE') throw cause;
       await record(undefined as T);
     } finally {
-      // Also if the log is closed: the job will not run again, so this is the only trace of the error.
+      // Published even if the log is closed: the job will not run again, so this is the error's only trace.
       publishFailure(name, entry, 0, error);
     }
   }

@@ -21,7 +21,7 @@ export interface SavedJob<T> extends SavedSuccessor<T> {
   readonly next: SavedSuccessor<T> | undefined;
 }
 
-/** Waiting jobs first, in their order. A running job is saved as a waiting job whose attempt has counted. */
+/** Yields all jobs, waiting jobs first. A running job is saved as a waiting job whose attempt has counted. */
 export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
   for (const state of ['waiting', 'running', 'failed'] as const) {
     for (const job of table.list(state)) {
@@ -36,7 +36,7 @@ export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
   }
 }
 
-/** Returns false, and changes nothing, if the key already has a job. */
+/** Adds an imported job. Returns false, and changes nothing, if the key already has a job. */
 export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
   const { key, data, terms, dueAt, plannedAt, attempt, error, wasReleased } = saved;
   if (table.has(key)) return false;

@@ -1,4 +1,4 @@
-/** Work that threads do later: added with the data it is about, done once, tried again if it fails. */
+/** TangoJobs, the public job queue. The state is in job-table.ts and the transitions are in job-rules.ts. */
 
 import {
   checkFunction,
@@ -67,47 +67,78 @@ const keyOf = (key: string): string => `job ${key}`;
 const WORKERS_MAX = 10_000;
 const STATES = ['waiting', 'running', 'failed'] as const;
 
+/** A job, as {@link TangoJobs.list} returns it. */
 export interface JobInfo<T> {
+  /** The job's key. */
   readonly key: string;
+  /** The data that was passed to `add`. */
   readonly data: T;
-  /** How often it was begun. */
+  /** The number of attempts that have started. An attempt interrupted by an orderly stop is not counted. */
   readonly attempt: number;
-  /** Comparable with Date.now(). */
+  /** The time at which the job is or was due, comparable with `Date.now()`. */
   readonly dueAt: number;
-  /** Why the last attempt failed, with its causes. A repeating job retains it until a run succeeds. */
+  /**
+   * Why the last attempt failed: the error and its causes, in at most 4,000 characters. Undefined if no
+   * attempt has failed. A repeating job retains the error until a run succeeds.
+   */
   readonly error: string | undefined;
 }
 
+/** The result of {@link TangoJobs.stats}. */
 export interface JobStats {
+  /** The number of waiting jobs, including jobs that are not due yet. */
   readonly waiting: number;
+  /** The number of running jobs, in all threads and processes. */
   readonly running: number;
+  /** The number of permanently failed jobs that are retained, at most 1,000. */
   readonly failed: number;
-  /** How long the first job that is due has waited. */
+  /** How long the longest-due waiting job has been due, in milliseconds, or 0 if no job is due. */
   readonly lateMs: number;
 }
 
+/** The options of {@link TangoJobs.work}. */
 export interface WorkOptions {
-  /** How many jobs run at once; default 1. */
+  /**
+   * The number of jobs that this call runs at once, from 1 to 10,000.
+   * @default `1`
+   */
   readonly concurrency?: number | undefined;
-  /** Stops taking jobs. Running jobs continue; one that throws this signal's reason loses no attempt. */
+  /**
+   * Aborting this signal stops the call from taking more jobs. Running jobs continue. A job that throws the
+   * signal's reason, or an error caused by that reason, does not lose an attempt.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Jobs for the threads that work on them, in any process. A job belongs to the thread that has taken it until
- * that thread ends, however long it computes. If its function throws, or its thread dies, the job is tried
- * again after a pause. Once its retries are used up it is set aside as failed; the last 1,000 of these are
- * kept. So a job runs at least once, and what it changes in the transaction that finishes it takes effect
- * exactly once.
+ * A job queue that any thread of any process can work on. Open it with `tango.jobs(name)`.
  *
- * Jobs of a higher priority come first, then those that are due longest. Adding, taking and finishing are
- * O(log n). add conflicts with nothing, finish and delete with changes of the same job, list and stats with
- * every change. Times are those of Date.now(). Errors: see TangoObject.
+ * A job runs at least once, and the changes in the transaction that finishes it take effect exactly once. A
+ * job belongs to the thread that took it until that thread exits, so there is no lease to renew. If the
+ * job's function throws or its thread dies, the job is retried after a backoff. A job that has used up its
+ * retries is marked as failed, and the last 1,000 failed jobs are retained.
+ *
+ * Jobs run by priority, then by due time, which is measured with `Date.now()`. Adding, taking and finishing
+ * a job cost O(log n). In a transaction, `add` conflicts with nothing, `finish` and `delete` conflict with
+ * changes to the same job, and `list` and `stats` conflict with every change.
+ *
+ * See docs/guides/jobs.md, and {@link TangoObject} for the errors that every object can throw.
+ *
+ * @example
+ * ```js
+ * const mail = await tango.jobs('mail');
+ * await mail.add({ to: 'ann' });
+ * const stop = new AbortController();
+ * await mail.work((job) => {
+ *   console.log(job.data.to); // ann
+ *   stop.abort();
+ * }, { signal: stop.signal });
+ * ```
  */
 export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implements SessionHolder {
   static readonly typeName: string = 'jobs';
 
-  /** For change feeds. */
+  /** Converts a stored operation to the form that change feeds report. */
   static readonly describe = describeJobs;
 
   readonly #binding: ObjectBinding;
@@ -115,7 +146,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
   #table = new JobTable<T>();
-  /** How many keys this thread has made up; what they begin with is not used again, not even in a copy. */
+  /**
+   * A generated key is `#keyStart` plus the counter `#keys`. The prefix contains the time and the thread,
+   * so keys stay unique even in a copy of the store.
+   */
   #keys = 0;
   #keyStart = '';
 
@@ -127,7 +161,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     this.#running = new RunningJobs<T>({
       name: this.name,
       thread: binding.writer,
-      // Missing only in a read-only view, where work() is refused.
+      // Undefined only in a read-only view, where work() rejects.
       sessions: binding.sessions!,
       table: () => this.#table,
       now: () => Date.now(),
@@ -149,35 +183,64 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Adds a job, and resolves to its key once it is in the log. If a job with that key is waiting, its data
-   * and options are replaced: a one-off job never becomes due later, and a repeating job keeps its next run
-   * unless the schedule has changed. If a job with that key is running, the new job waits for its end.
+   * Adds a job, and resolves to its key once the job is in the log.
+   *
+   * Each key has at most one waiting job. If the key already has a job, the result depends on that job's
+   * state:
+   *
+   *  - Waiting: its data and options are replaced, and its attempt count is retained. A one-off job never
+   *    becomes due later. A repeating job retains its next run unless `everyMs` or `delayMs` has changed.
+   *  - Running: the new job waits until the running job has finished or failed permanently.
+   *  - Failed: a new job starts.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or the data cannot be encoded.
+   * @example
+   * ```js
+   * const jobs = await tango.jobs('reports');
+   * await jobs.add({ pages: 1 }, { key: 'daily', everyMs: 86_400_000 });
+   * await jobs.add({ pages: 2 }, { key: 'daily', everyMs: 86_400_000 });
+   * console.log(jobs.list('waiting').map((job) => job.data)); // [ { pages: 2 } ]
+   * ```
    */
   add(data: T, options: JobOptions = {}): Promise<string> {
     if (this.#binding.isInBody()) return Promise.resolve(this.addSync(data, options));
     return inTurns(this.#add(data, options));
   }
 
-  /** As add; blocks. */
+  /**
+   * Adds a job and returns its key. In a transaction, the job is added only if the transaction commits.
+   * Elsewhere the call blocks until the job is in the log. See {@link add}.
+   */
   addSync(data: T, options: JobOptions = {}): string {
     const operation = this.#operationOf(data, options);
     this.writeSync(operation, [keyOf(operation[1])]);
     return operation[1];
   }
 
-  /** Removes the job in any state, and resolves to whether there was one. A running job is aborted. */
+  /**
+   * Removes a job in any state, together with its successor. If the job is running, its {@link Job.signal}
+   * is aborted.
+   *
+   * @returns True if the key had a job.
+   * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
+   */
   delete(key: string): Promise<boolean> {
     checkKey(key);
     return this.change([DELETE, key], [keyOf(key)]);
   }
 
-  /** As delete; blocks. */
+  /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
     checkKey(key);
     return this.changeSync([DELETE, key], [keyOf(key)]);
   }
 
-  /** The jobs that wait, in the order in which they are taken once they are due; that run; or that failed. */
+  /**
+   * Returns the jobs that are in the given state. Waiting jobs are in the order in which they are taken
+   * once they are due. Failed jobs are the last 1,000, oldest first.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the three states.
+   */
   list(state: 'waiting' | 'running' | 'failed'): JobInfo<T>[] {
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
     this.ready();
@@ -186,7 +249,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     });
   }
 
-  /** How many jobs there are. */
+  /** Returns the number of jobs in each state, and how far the workers are behind. */
   stats(): JobStats {
     this.ready();
     const { waiting, running, failed } = this.#table;
@@ -195,10 +258,25 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Runs `run` for one job after the other, in this thread; it may await. The job is finished when `run`
-   * returns, and tried again later if it throws. Resolves once `signal` is aborted or the log is closed, and
-   * the jobs have ended. Keeps the thread alive meanwhile. Waits out a full log or disk; rejects with
-   * ERR_DROPPED, ERR_DISK_FAILED, ERR_CORRUPT, ERR_UNSUPPORTED.
+   * Takes jobs and calls `run` for each of them in this thread. A job is finished when `run` returns or its
+   * promise resolves, and is retried later if `run` throws or rejects.
+   *
+   * Resolves once `signal` is aborted or the log is closed, and the running jobs have ended. Until then the
+   * call keeps the thread alive. If the log or the disk is full, the call waits for free space.
+   *
+   * @throws `ERR_DROPPED` if the object is dropped.
+   * @throws `ERR_DISK_FAILED` or `ERR_CORRUPT` if the log can no longer be written or read.
+   * @throws `ERR_UNSUPPORTED` in a transaction or a read-only view, or if a newer version wrote the jobs.
+   * @example
+   * ```js
+   * const [mail, sent] = [await tango.jobs('mail'), await tango.counter('sent')];
+   * await mail.add('hello');
+   * const stop = new AbortController();
+   * const work = mail.work(() => sent.add(1), { concurrency: 4, signal: stop.signal });
+   * await tango.until(() => mail.stats().waiting === 0 || undefined);
+   * stop.abort();
+   * await work;
+   * ```
    */
   work(run: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
@@ -206,43 +284,60 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Call before the process ends: none of its current threads takes further jobs. Resolves once their running
-   * jobs have ended, or after `timeoutMs`. The remaining jobs lose no attempt when their threads end.
+   * Prepares this process for shutdown: none of its current threads takes another job from this object.
+   *
+   * Resolves once the running jobs of these threads have ended, or after `timeoutMs` milliseconds (by
+   * default there is no timeout), and the state of the jobs is durable. Jobs that are still running after
+   * the timeout continue, and do not lose an attempt when their threads exit.
+   *
+   * @throws `ERR_DISK_FULL`, or any other error of a change, if the state cannot be written.
+   * @throws `ERR_UNSUPPORTED` in a transaction.
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * const work = mail.work((job) => console.log(job.data));
+   * await mail.drain({ timeoutMs: 20_000 });
+   * await tango.close();
+   * await work;
+   * ```
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     this.outsideBody('jobs are waited for');
     return inTurns(this.#drain(options));
   }
 
-  /** @internal For exports. */
+  /** @internal Returns all jobs for an export. */
   saved(): Iterable<SavedJob<T>> {
     // A view that has failed, for example at an unknown operation, must not be exported.
     this.ready();
     return savedJobs(this.#table);
   }
 
-  /** @internal For imports: part of the next checkpoint, and in no entry. False: the key has a job. */
+  /**
+   * @internal Adds an imported job to the view without a log entry, so only the next checkpoint stores it.
+   *   Returns false if the key already has a job.
+   */
   put(job: SavedJob<T>): boolean {
     return putJob(this.#table, job);
   }
 
-  /** @internal A thread keeps its jobs however long its event loop stands still: no session holds any. */
+  /** @internal Empty, because jobs belong to threads, not sessions: a stalled thread retains its jobs. */
   sessions(): Iterable<SessionId> {
     return [];
   }
 
-  /** @internal The threads whose death this object has to learn of. */
+  /** @internal Returns the first session of each thread whose death this object must be notified of. */
   endedSessions(): Iterable<SessionId> {
     const workers = this.#table.workers().map(incarnationOf);
     return Array.from(new Set([...workers, ...this.#table.flaggedThreads()]), firstSessionOf);
   }
 
-  /** @internal Called for dead threads only. */
+  /** @internal Recovers the jobs of a dead thread. Never called for a thread that is alive. */
   async endSession(session: SessionId): Promise<void> {
     const thread = incarnationOf(session);
-    // Several dead threads of one process: a job in any of them may have crashed the process.
+    // If several threads of one process have died, a job in any of them may have crashed the process.
     const dead = this.#workingThreads(true).filter((other) => isSameProcess(thread, other));
-    // Other threads are not stopped for an isolated job, so they do not excuse its crash.
+    // An isolated job is still blamed for the crash, because isolation never stops other threads.
     const excused = dead.filter((other) => !this.#table.runsIsolated(other));
     const isFlagged = (other: number): boolean => this.#table.hasFlag(other, ThreadFlag.CONCURRENT);
     if (dead.length > 1 && !excused.every(isFlagged)) {
@@ -355,19 +450,19 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const concurrency = checkInteger('concurrency', options.concurrency ?? 1, 1, WORKERS_MAX);
     const signal = checkSignal(options.signal);
     if (this.#sessions === undefined) throw readOnlyError(this.name);
-    // A job that has crashed a thread needs an idle thread, and this thread is idle until its first take.
+    // Recover crashed jobs first: an isolated job needs an idle thread, and this thread is still idle.
     const recovery = this.#sessions.endDeadThreads(this);
     if (recovery !== undefined) await recovery;
     const stop = new AbortController();
     if (signal?.aborted) stop.abort(signal.reason);
     const forget = whenAborted(signal, () => stop.abort(signal?.reason));
-    // While this listens, a wait for a job does not have to add a listener and remove it again.
+    // With this permanent listener, each wait for a job need not add and remove a listener on the signal.
     whenAborted(stop.signal, forget);
     const work = async (): Promise<void> => {
       try {
         await this.#workers.work(run, stop.signal);
       } finally {
-        // If one of them fails, none goes on.
+        // If one loop fails, the other loops stop too.
         stop.abort();
       }
     };
@@ -402,7 +497,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     }
   }
 
-  /** The living threads in the range that still run jobs are about to be ended on purpose. */
+  /** Flags the live threads in the range that still run jobs, so that their exit costs no attempt. */
   async #expectEnd(first: number, last: number): Promise<void> {
     const threads = this.#workingThreads(false)
       .filter((thread) => thread >= first && thread <= last)
@@ -411,26 +506,26 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     await this.#durably(() => this.#change([FLAG_THREADS, threads, ThreadFlag.ENDING]));
   }
 
-  /** Waits for the disk whatever the object's durability, because the process may exit after drain(). */
+  /** Waits for the disk regardless of the object's durability: the process may exit after drain(). */
   #durably<R>(call: () => Promise<R>): Promise<R> {
     return this.#binding.withDurability('commit', call);
   }
 
-  /** The dead, or the living, threads to which the log assigns jobs. */
+  /** Returns the threads to which the log assigns jobs: either the dead threads or the live threads. */
   #workingThreads(isDead: boolean): number[] {
     const workers = this.#table.workers().filter((one) => this.#sessions?.isDead(one) === isDead);
     return [...new Set(workers.map(incarnationOf))];
   }
 
-  /** A worker's change. Jobs do not depend on the thread's session, so a lost session does not refuse it. */
+  /** Writes a worker's operation. ANY_TERM lets it through even if the thread's session has expired. */
   #change<R>(operation: Operation<T>): Promise<R> {
-    // A thread that closes the log must find this object while its first take is in flight.
+    // Registers this object now, so that close() finds it while its first take is still in flight.
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
     return this.change<R>(operation, conflictKeysOf(operation), ANY_TERM);
   }
 }
 
-/** No keys means the whole object. */
+/** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
 function conflictKeysOf(operation: Operation<unknown>): string[] {
   if (operation[0] === LEAVE) return [];
   if (operation[0] === RECOVER) return [TAKING, ...operation[3].map(keyOf)];

@@ -17,7 +17,7 @@ const { now } = performance;
 let clockMs = 0;
 
 test.before.each(() => {
-  // After the turn that the previous test has begun.
+  // Advance past the ordinary phase that the previous test started.
   clockMs += 100_000;
   performance.now = () => clockMs;
 });
@@ -47,7 +47,7 @@ function reserve(kind: TakeKind, owner = newOwner()): ThreadSlots.Slot {
   return slots.at(-1)!;
 }
 
-test('batches of isolated jobs double, and ordinary jobs get a turn between them', () => {
+test('batches of isolated jobs double, and ordinary jobs run between them', () => {
   const sizes = [1, 2, 3, 4].map(() => {
     while (chooseTake(caller, false, true) === 'isolated') reserve('isolated').start();
     const { length } = slots;
@@ -83,7 +83,7 @@ test('isolated jobs join a long job one at a time, and the other slots keep work
   assert.is(chooseTake(caller, true, true), 'joining');
 });
 
-test('a long isolated job holds off other jobs for a time that doubles with each shared crash', () => {
+test('a long isolated job blocks other jobs for a time that doubles with each shared crash', () => {
   reserve('isolated').extendHold(2);
   const choices = (): unknown[] => [
     chooseTake(otherCaller, true, false),

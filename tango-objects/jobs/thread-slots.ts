@@ -1,16 +1,20 @@
 /**
- * The jobs that run in this thread, of all jobs objects and logs: a crash ends them all, so an isolated job
- * has to run apart from them all. The thread alternates between a batch of isolated jobs and a turn of
- * ordinary jobs. Every wait is bounded, because a job may run for hours, or wait for another job.
+ * Schedules the jobs of this thread across all jobs objects and logs. A crash kills all these jobs, so an
+ * isolated job (a job suspected of crashing its thread) has to run apart from all of them. The thread
+ * alternates between a batch of isolated jobs and a phase of ordinary jobs. Every wait is bounded, because
+ * a job may run for hours, or wait for another job.
  */
 import { isMainThread } from 'node:worker_threads';
 import { performance } from '../../shared-memory/real-time.ts';
 
-/** How long an isolated job holds off other jobs. Doubles with each of the job's shared crashes. */
+/** How long an isolated job prevents other jobs from starting. Doubles with each of its shared crashes. */
 const HOLD_MS = 10_000;
-/** How long an ordinary job holds off an isolated job, which then starts beside it. */
+/** How long an isolated job waits for an ordinary job to end before it starts beside that job. */
 const WAIT_MS = 1000;
-/** The turn of ordinary jobs lasts as long as the batch before it, and long enough for callers to notice. */
+/**
+ * The minimum length of the ordinary phase, so that waiting callers notice it. Otherwise the phase lasts as
+ * long as the batch before it.
+ */
 const TURN_MS_MIN = 100;
 
 /** A jobs object that runs jobs in this thread. */
@@ -21,29 +25,33 @@ export interface SlotOwner {
   flagCrashed(): void;
 }
 
-/** 'isolated': in an idle thread, or as part of its batch. 'joining': an isolated job beside other jobs. */
+/**
+ * How a job starts. An 'isolated' job starts in an idle thread or as part of its batch. A 'joining' job is
+ * an isolated job that starts beside other jobs.
+ */
 export type TakeKind = 'ordinary' | 'isolated' | 'joining';
 
-/** In the order of their reservation. */
+/** All slots of this thread, oldest first. */
 const slots = new Set<Slot>();
 /** How many slots each owner has, and how many of these have started. */
 const reserved = new Map<SlotOwner, number>();
 const started = new Map<SlotOwner, number>();
-/** The slots of isolated jobs, including the joining ones. */
+/** The slots of isolated jobs, including joining jobs. */
 const suspects = new Set<Slot>();
-/** The callers that have to wait although an isolated, or an ordinary, job is due. */
+/** The callers that have a due isolated or ordinary job but may not take it yet. */
 const waitingIsolated = new Set<object>();
 const waitingOrdinary = new Set<object>();
 /**
- * The isolated jobs that an idle thread starts together. A batch has one job more than the thread has
- * survived, so innocent jobs are cleared 1, 2, 4 … at a time, and a new thread runs its first job alone.
+ * The isolated jobs that an idle thread starts together. A batch has one job more than the number of
+ * isolated jobs that the thread has survived, so harmless jobs are cleared 1, 2, 4 … at a time, and a new
+ * thread runs its first isolated job alone.
  */
 const batch = { caller: undefined as object | undefined, remaining: 0 };
 let survived = 0;
 let turnEndsMs = 0;
 let watchesExit = false;
 
-/** The place of one job in this thread, from the request to take it until its function has ended. */
+/** A reservation for one job in this thread, from the request to take it until its function has ended. */
 export class Slot {
   readonly #owner: SlotOwner;
   readonly kind: TakeKind;
@@ -61,7 +69,7 @@ export class Slot {
     slots.add(this);
     if (kind !== 'ordinary') suspects.add(this);
     count(reserved, owner, 1);
-    // BEFORE the take: if the thread crashes before this job starts, one object cannot see the other's job.
+    // Flag BEFORE the take: after a crash, one jobs object cannot see that another object had a job here.
     if (reserved.size > 1) for (const one of reserved.keys()) void one.flagConcurrent();
   }
 
@@ -69,7 +77,9 @@ export class Slot {
     return performance.now() - this.#reservedMs < this.#holdMs;
   }
 
-  /** A job that crashes its thread late must eventually do so alone. */
+  /**
+   * Blocks other jobs for longer after each shared crash, so a job that crashes late finally does so alone.
+   */
   extendHold(sharedCrashes: number): void {
     this.#holdMs = HOLD_MS * 2 ** sharedCrashes;
   }
@@ -85,7 +95,7 @@ export class Slot {
     return flags.length === 0 ? undefined : Promise.all(flags);
   }
 
-  /** May be called more than once. */
+  /** Frees the slot. May be called more than once. */
   release(): void {
     if (!slots.delete(this)) return;
     count(reserved, this.#owner, -1);
@@ -100,7 +110,10 @@ export class Slot {
   }
 }
 
-/** Which kind of job the caller may take now; undefined: none. Call stopChoosing() when the wait is over. */
+/**
+ * Returns the kind of job that the caller may take now, or undefined if it has to wait. Call stopChoosing()
+ * when the wait is over.
+ */
 export function chooseTake(
   caller: object,
   isOrdinaryDue: boolean,
@@ -135,7 +148,7 @@ function chooseIsolated(caller: object, isOrdinaryDue: boolean): TakeKind | unde
 function mayTakeOrdinary(): boolean {
   for (const slot of suspects) if (slot.kind === 'isolated' && slot.isHolding) return false;
   if (waitingIsolated.size === 0 || isOrdinaryTurn()) return true;
-  // The thread is left to become idle, unless it has a long job.
+  // An isolated job is waiting, so let the thread become idle, unless it is running a long job anyway.
   const [oldest] = slots;
   return oldest !== undefined && (oldest.kind === 'joining' || !oldest.isHolding);
 }
@@ -151,8 +164,9 @@ function count(counts: Map<SlotOwner, number>, owner: SlotOwner, change: 1 | -1)
 }
 
 /**
- * A worker's 'error' event fires while its thread still counts as alive. If the listener closes the log, that
- * looks like an orderly stop, and a job that always crashes would never use up its retries.
+ * Flags this thread as crashed if it exits with running jobs. A worker's 'error' event fires while its
+ * thread still counts as alive. If the listener closes the log, the crash would otherwise look like an
+ * orderly stop, and a job that always crashes would never use up its retries.
  */
 function watchExit(): void {
   if (watchesExit || isMainThread) return;

@@ -1,4 +1,4 @@
-/** The entries of a map, a page at a time: `entries?map=NAME&find=TEXT&from=N`. */
+/** The dashboard page that lists the entries of a map: `entries?map=NAME&find=TEXT&from=N`. */
 
 import { invalid } from '../../common/arguments.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
@@ -20,10 +20,10 @@ export function entriesLink(query: Readonly<Record<string, string>>): string {
   return `entries?${new URLSearchParams(query)}`;
 }
 
-/** Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
+/** Renders the page. Rejects with ERR_INVALID_ARGUMENT if the query is invalid or names no map. */
 export async function entriesPage(world: PastWorld, query: URLSearchParams): Promise<Html> {
   const [name, find, start] = ['map', 'find', 'from'].map((one) => query.get(one) ?? '');
-  if (!/^\d{0,15}$/.test(start)) throw invalid('from', start, 'an integer from 0 on');
+  if (!/^\d{0,15}$/.test(start)) throw invalid('from', start, 'a non-negative integer');
   const from = Number(start);
   const map = await mapOf(world, name);
   const found = await findKeys(map, find, from);
@@ -46,7 +46,9 @@ export async function entriesPage(world: PastWorld, query: URLSearchParams): Pro
 <span>${found.length > ENTRIES_MAX ? link('next', from + ENTRIES_MAX) : ''}</span></p>`;
 }
 
-/** The view that is open in this thread, which knows its codec, or else a copy. */
+/**
+ * Returns this thread's view of the map, which has the right codec, or a copy if the map is not open here.
+ */
 async function mapOf(world: PastWorld, name: string): Promise<AnyMap> {
   const copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
   const isWanted = (one: ListedObject): boolean =>
@@ -58,7 +60,9 @@ async function mapOf(world: PastWorld, name: string): Promise<AnyMap> {
   throw invalid('map', name, 'the name of a map');
 }
 
-/** One more than a page has, if there is a next page. */
+/**
+ * Returns the matching keys from index `from` on. An extra key at the end means that there is a next page.
+ */
 async function findKeys(map: AnyMap, find: string, from: number): Promise<unknown[]> {
   const found: unknown[] = [];
   let passed = 0;

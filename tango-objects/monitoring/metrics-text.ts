@@ -17,7 +17,11 @@ const RESERVED_LABELS = ['le', 'quantile'];
 const COMMENT = /^# (?:HELP|TYPE) (\S+) /;
 const SAMPLE = /^(([a-zA-Z_:][\w:]*)(?:\{.*\})?) \S+$/s;
 
-/** Returns a copy, sorted by name. `taken`: names that samples have already. Throws ERR_INVALID_ARGUMENT. */
+/**
+ * Validates labels and returns a copy that is sorted by name. Throws ERR_INVALID_ARGUMENT.
+ *
+ * @param taken The label names that the samples already use.
+ */
 export function checkLabels(labels: unknown, taken: readonly string[]): Labels {
   if (Object.prototype.toString.call(labels) !== '[object Object]') {
     throw invalid('labels', labels, "an object such as { log: 'orders' }");
@@ -41,7 +45,7 @@ export function checkLabels(labels: unknown, taken: readonly string[]): Labels {
   return Object.fromEntries(entries);
 }
 
-/** A name that ends in `_total` is a counter. */
+/** Formats one metric. A name that ends in `_total` is a counter, and any other name is a gauge. */
 export function familyText(name: string, help: string, samples: readonly Sample[]): string {
   const type = name.endsWith('_total') ? 'counter' : 'gauge';
   const lines = samples.map(({ labels, value }) => `${name}${labelsText(labels)} ${value}\n`);
@@ -55,9 +59,23 @@ function labelsText(labels: Labels): string {
 }
 
 /**
- * Combines results of `tango.metrics()` into one text for Prometheus, in which each metric has one HELP line,
- * one TYPE line, and all its samples together. Throws ERR_INVALID_ARGUMENT if an argument is not such a
- * result, or if two samples have the same name and labels: give each log its own `labels`.
+ * Combines the results of `tango.metrics()` for several logs into one Prometheus text, in which each metric
+ * has one `HELP` line, one `TYPE` line and all its samples. Give each log its own `labels`.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if an argument is not a result of `metrics()`, or if two samples have the
+ *   same name and labels.
+ * @example
+ * ```js
+ * import { mergeMetrics, open } from 'tangolog';
+ *
+ * const [orders, users] = [await open(), await open()];
+ * const text = mergeMetrics(
+ *   orders.metrics({ labels: { log: 'orders' } }),
+ *   users.metrics({ labels: { log: 'users' } }),
+ * );
+ * console.log(text.includes('tangolog_threads{log="users"}')); // true
+ * await Promise.all([orders.close(), users.close()]);
+ * ```
  */
 export function mergeMetrics(...texts: readonly string[]): string {
   const families = new Map<string, Set<string>>();

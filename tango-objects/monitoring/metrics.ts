@@ -1,6 +1,4 @@
-/**
- * `tango.metrics()`: figures in the text format of Prometheus, version 0.0.4 (docs/operations/metrics.md).
- */
+/** Implements `tango.metrics()` in the Prometheus text format, version 0.0.4 (docs/operations/metrics.md). */
 import { checkKeys } from '../../common/arguments.ts';
 import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
@@ -9,15 +7,17 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, unlessGone } from './object-info.ts';
 
-/** Each object is a series that Prometheus has to keep. */
+/** The maximum number of objects reported, because each object is a series that Prometheus must store. */
 const OBJECTS_MAX = 100;
 const OWN_LABELS = ['object', 'class', 'state'];
 
+/** The options of `tango.metrics()`. */
 export interface MetricsOptions {
   /**
-   * Added to every sample, such as `{ log: 'orders' }`, so that `mergeMetrics` can serve several logs
-   * together. Values are strings that are not empty. The names `object`, `class`, `state`, `le` and
+   * Labels to add to every sample, such as `{ log: 'orders' }`, so that {@link mergeMetrics} can combine
+   * several logs. Values must be non-empty strings. The names `object`, `class`, `state`, `le` and
    * `quantile` are reserved.
+   * @default No labels.
    */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -35,12 +35,16 @@ export function metricsText(world: PastWorld, stats: TangoStats, options: Metric
     return familyText(`tangolog_${suffix}`, help, labelled);
   };
   return [
-    family('memory_used_bytes', 'Bytes of the states of all objects.', memory.used),
-    family('memory_limit_bytes', 'Bytes of objects for which the log has room.', memory.limit),
+    family('memory_used_bytes', 'Total size of the states of all objects, in bytes.', memory.used),
+    family('memory_limit_bytes', 'Maximum total size of the objects, in bytes.', memory.limit),
     family('appends_total', 'Entries that this process has appended.', all.appends),
-    family('conflicts_total', 'Attempts of transactions that have lost.', all.conflicts),
+    family(
+      'conflicts_total',
+      'Transaction attempts that failed because of a conflict.',
+      all.conflicts,
+    ),
     family('threads', 'Threads that are attached.', attached),
-    family('disk_behind', 'Positions that the disk does not have yet.', disk?.behind ?? 0),
+    family('disk_behind', 'Log positions that are not yet on disk.', disk?.behind ?? 0),
     family('jobs', 'Jobs by their state.', jobs),
     family('object_elements', 'Elements of the largest open objects.', elements),
   ].join('');

@@ -1,4 +1,4 @@
-/** `tango.objects()`: which objects there are, and how large they are. */
+/** Implements `tango.objects()`, which lists the objects and their sizes. */
 
 import { TangoError } from '../../common/tango-error.ts';
 import { keeperName } from '../../runtime/objects/base/object-type.ts';
@@ -11,14 +11,18 @@ import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { descriptorOf } from '../built-in-types.ts';
 import { LockTable } from '../lock/lock-table.ts';
 
+/** An object, as `tango.objects()` lists it. */
 export interface ObjectInfo {
-  /** Its name. */
+  /** The object's name. */
   readonly object: string;
-  /** As in an export: `map`, `jobs`, the `typeName` of a class of your own. */
+  /** The object's type, as in an export: for example `map`, `jobs`, or the `typeName` of your own class. */
   readonly class: string;
-  /** The size of its state, as a checkpoint would write it. */
+  /** The size of the object's state in bytes, as a checkpoint would write it. */
   readonly bytes: number;
-  /** Now. Missing unless the object is open in this thread, and of a built-in class that has elements. */
+  /**
+   * The current number of elements. Present only for a built-in type that has elements, and only if the
+   * object is open in this thread.
+   */
   readonly elements?: number;
 }
 
@@ -34,22 +38,25 @@ export async function objectInfos(world: PastWorld, sizes: StateSizes): Promise<
   });
 }
 
-/** The one object that has all locks. It is none of the application's. */
+/** Returns true for the internal object that stores all locks, which is hidden from the application. */
 export function isLocks({ name }: NamedObject): boolean {
   return name === keeperName(LockTable);
 }
 
-/** undefined: the object is not open in this thread. */
+/** Returns this thread's view of an object, or undefined if the object is not open in this thread. */
 export function openView({ hosted }: PastWorld, object: ObjectId): unknown {
   return hosted.byId.get(object)?.object;
 }
 
-/** undefined: objects of its class have none. */
+/** Returns the number of elements in a view, or undefined if its type has no elements. */
 export function elementsOf(view: unknown): number | undefined {
   return descriptorOf(view)?.countElements?.(view);
 }
 
-/** An object that has just been dropped, or whose view has failed, does not hide the others. */
+/**
+ * Calls `read`. Returns undefined if the object was dropped or is corrupt, so that the other objects can
+ * still be listed.
+ */
 export function unlessGone<T>(read: () => T): T | undefined {
   try {
     return read();

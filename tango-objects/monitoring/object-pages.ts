@@ -1,4 +1,7 @@
-/** The objects' part of a dashboard: looked at once for all viewers, and forgotten when they have gone. */
+/**
+ * The dashboard's panels and pages about objects. All viewers share one survey, which is freed when they
+ * leave.
+ */
 import type { ObjectPages } from '../../runtime/dashboard/dashboard.ts';
 import type { Html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
@@ -9,7 +12,7 @@ import { entriesPage } from './entries-page.ts';
 import { emptyPanels, objectPanels } from './object-panels.ts';
 import { ObjectSurvey, type Survey } from './object-survey.ts';
 
-/** Copies of objects are freed once no viewer has asked for this long. */
+/** The copies of objects are freed after this long without a request. */
 const KEPT_MS = 5000;
 const NOT_YET = 'The objects are being read.';
 
@@ -17,11 +20,11 @@ export class SurveyedPages implements ObjectPages {
   readonly #world: PastWorld;
   readonly #sizes: StateSizes;
   #survey: ObjectSurvey | undefined;
-  /** A text says why there is none. */
+  /** The latest survey, or a message that explains why there is no survey. */
   #latest: Survey | string = NOT_YET;
   #looking: Promise<void> | undefined;
   #unwatched: AbortController | undefined;
-  /** Pages of entries are made one after the other: each may take a copy of its map. */
+  /** Pages of entries are rendered one at a time, because each may copy a whole map. */
   #lastPage: Promise<unknown> = Promise.resolve();
 
   constructor(world: PastWorld, sizes: StateSizes) {
@@ -48,7 +51,7 @@ export class SurveyedPages implements ObjectPages {
   async #look(): Promise<void> {
     this.#unwatched?.abort();
     this.#survey ??= new ObjectSurvey(this.#world, this.#sizes);
-    // Only the code: every viewer sees it, and a message may have data in it.
+    // Show only the error code: every viewer sees this text, and a message may contain application data.
     const failed = ({ code, name }: NodeJS.ErrnoException): string =>
       `The objects cannot be read: ${code ?? name}`;
     this.#latest = await this.#survey.look().catch(failed);

@@ -1,4 +1,7 @@
-/** The panels of objects, locks and jobs. Keys, values and errors are in them only if `showsData`. */
+/**
+ * Renders the dashboard panels for objects, locks and jobs. They include keys, values and errors only if
+ * `showsData` is true.
+ */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
@@ -13,7 +16,7 @@ import { type JobsRow, MAP_CLASSES, type Survey } from './object-survey.ts';
 import { shownText, shownTime, shownValue } from './shown-text.ts';
 
 const HOLDERS_MAX = 8;
-/** A job that has been due for longer stands out. */
+/** A job that has been due for longer than this is highlighted. */
 const LATE_MS = 1000;
 
 export function objectPanels(survey: Survey, client: LogClient, showsData: boolean): ObjectPanels {
@@ -24,7 +27,7 @@ export function objectPanels(survey: Survey, client: LogClient, showsData: boole
   };
 }
 
-/** Panels that only say why they have nothing. */
+/** Returns panels that contain only the message `why`. */
 export function emptyPanels(why: string): ObjectPanels {
   const { text } = note(why);
   return { objects: text, locks: text, jobs: text };
@@ -65,7 +68,10 @@ function locksPanel({ locks }: Survey, memory: LogMemory): Html {
 </thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('Further locks are held.') : ''}`;
 }
 
-/** By the number that it has in the panel of threads. */
+/**
+ * Names a lock's holder by its number in the threads panel, or by its process if that is a different
+ * process.
+ */
 function threadOf({ threads, processes }: LogMemory, writer: number): string {
   if (processes !== undefined && !isSameProcess(writer, threads.numbered())) {
     return `process ${processOf(writer)}`;

@@ -1,6 +1,6 @@
 /**
- * What the dashboard shows of objects, as plain data. Objects that are open in this thread are read as they
- * are. Of the others it keeps copies, so a thread that has opened nothing shows them all the same.
+ * Collects the data that the dashboard shows about objects. Objects that are open in this thread are read
+ * directly. Other objects are copied, so the dashboard also works in a thread that has opened nothing.
  */
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { PastWorld } from '../../runtime/objects/history/history.ts';
@@ -17,12 +17,12 @@ import { elementsOf, isLocks, openView, unlessGone } from './object-info.ts';
 
 const OBJECTS_MAX = 50;
 const LOCKS_MAX = 20;
-/** Among so many locks those with the longest lines are looked for. */
+/** How many held locks are searched for the longest queues. */
 const LOCKS_SEARCHED_MAX = 2000;
 const JOB_OBJECTS_MAX = 20;
-/** Of each state. */
+/** How many jobs are shown per state. */
 const JOBS_MAX = 5;
-/** What is copied only to count its elements: objects, and their bytes in a checkpoint. */
+/** Limits on the objects that are copied only to count their elements: their number and their total bytes. */
 const [COUNTED_MAX, COUNTED_BYTES_MAX] = [200, 8 * 2 ** 20];
 
 /** The names of the types whose objects have a page of entries. */
@@ -35,7 +35,7 @@ const COUNTED_CLASSES = typeNames(
 export interface ObjectRow extends ListedObject {
   readonly bytes: number;
   readonly elements: number | undefined;
-  /** Per second, since the look before. */
+  /** Changes per second since the previous survey. */
   readonly changes: number;
 }
 
@@ -47,18 +47,18 @@ export interface LockRow {
 
 export interface JobsRow extends JobStats {
   readonly name: string;
-  /** The last that have failed, some that run, and the first that wait. */
+  /** Sample jobs: the latest failed jobs, some running jobs, and the first waiting jobs. */
   readonly some: Readonly<Record<'failed' | 'running' | 'waiting', readonly JobInfo<unknown>[]>>;
 }
 
-/** The rows that there is room for. */
+/** The rows that fit in a panel. */
 export interface Rows<R> {
   readonly rows: readonly R[];
   readonly hasMore: boolean;
 }
 
 export interface Survey {
-  /** Bytes of all states. */
+  /** The total size of all object states, in bytes. */
   readonly used: number;
   readonly objects: Rows<ObjectRow>;
   readonly locks: Rows<LockRow>;
@@ -77,7 +77,10 @@ export class ObjectSurvey {
     this.#copies = new Copies(world, { typeOf: ({ id }) => world.hosted.typeOf(id) });
   }
 
-  /** One call at a time. Does not wait for a cluster: the page matters most when that is away. */
+  /**
+   * Takes a survey. Calls must not overlap. Does not wait for the cluster, because the dashboard matters
+   * most when the cluster is unreachable.
+   */
   async look(): Promise<Survey> {
     const world = this.#world;
     world.gate.check();
@@ -151,14 +154,14 @@ function lockRows(table: unknown): LockRow[] {
 function jobsRow(jobs: unknown): JobsRow | undefined {
   if (!(jobs instanceof TangoJobs)) return undefined;
   const stats = jobs.stats();
-  // Those that wait come first there, and list() would go through all of them.
+  // saved() is lazy and yields the waiting jobs first, whereas list() would copy all of them.
   const waiting = firstOf(jobs.saved(), Math.min(JOBS_MAX, stats.waiting));
   const running = firstOf(jobs.list('running'), JOBS_MAX);
   const failed = firstOf(jobs.list('failed').reverse(), JOBS_MAX);
   return { name: jobs.name, ...stats, some: { failed, running, waiting } };
 }
 
-/** Sorted by name, so that they stay in their places from second to second. */
+/** Returns the first `most` rows, sorted by name so that they do not jump around between refreshes. */
 function firstRows<R extends { readonly name: string }>(all: readonly R[], most: number): Rows<R> {
   const rows = all.slice(0, most).sort((a, b) => (a.name < b.name ? -1 : 1));
   return { rows, hasMore: all.length > most };

@@ -1,10 +1,13 @@
-/** Names, keys and values on a page. They come from the application's users, and may be anything. */
+/** Formats names, keys and values for the dashboard. They are untrusted, and may contain anything. */
 import { inspect } from 'node:util';
 
 const NAME_LENGTH_MAX = 200;
 const VALUE_LENGTH_MAX = 1000;
 
-/** Cut, and without characters that are invisible or turn the text around them. `html` escapes the rest. */
+/**
+ * Truncates a text, and escapes control characters, lone surrogates and bidirectional controls. The `html`
+ * tag escapes markup.
+ */
 export function shownText(text: string, most = NAME_LENGTH_MAX): string {
   if (text === '') return '""';
   const cut = text.length > most ? `${text.slice(0, most)}…` : text;
@@ -18,7 +21,7 @@ export function shownValue(value: unknown): string {
   return shownText(text, VALUE_LENGTH_MAX);
 }
 
-/** `time`: as of Date.now(), which may be beyond what a Date holds. */
+/** Formats a time in milliseconds since 1970. Returns 'never' if the time is beyond the range of a Date. */
 export function shownTime(time: number): string {
   const text: string | null = new Date(time).toJSON();
   return text?.replace(/T(.{8}).*/, ' $1 UTC') ?? 'never';

@@ -1,4 +1,4 @@
-/** Lines of namespaces: a node each, parents first. Ephemeral nodes ended with their sessions. */
+/** The export format of namespaces: one line per node, parents first. Ephemeral nodes are not exported. */
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import {
@@ -15,7 +15,10 @@ import { newNode, PERSISTENT, type TreeNode } from './node-tree.ts';
 import { TangoNamespace } from './tango-namespace.ts';
 
 class NewNamespace extends TangoNamespace {
-  /** Part of the next checkpoint, and in no entry of the log: no change makes a node of any version. */
+  /**
+   * Replaces the view's nodes without a log entry, so only the next checkpoint stores them. No operation
+   * could create a node with an arbitrary version.
+   */
   become(nodes: Iterable<TreeNode>): void {
     this.restore([[], [...nodes]]);
   }
@@ -44,7 +47,7 @@ function* lines(namespace: TangoNamespace): Iterable<Fields> {
       path,
       ...(data !== undefined && { data }),
       version,
-      // Children that were created and deleted count twice.
+      // `cversion` counts creates plus deletes, and `numChildren` is creates minus deletes.
       created: (cversion + numChildren) / 2,
       ctime,
       mtime,
@@ -62,10 +65,11 @@ function filling(namespace: NewNamespace, position: () => number): NewObject {
     take(fields) {
       checkFields(fields, ['path'], ['data', 'version', 'created', 'ctime', 'mtime']);
       const path = checkPath(fields.path);
-      if (nodes.has(path)) throw new LineError('the namespace has this path already');
+      if (nodes.has(path)) throw new LineError('a node with this path already exists');
       if (path !== ROOT) {
         const parent = parentOf(path);
-        if (parent !== ROOT && !nodes.has(parent)) throw new LineError('its parent comes first');
+        if (parent !== ROOT && !nodes.has(parent))
+          throw new LineError('the parent of this node must come first');
         const count = (children.get(parent) ?? 0) + 1;
         if (count > (created.get(parent) ?? count)) {
           throw new LineError('its parent has more children than its "created" says');
@@ -73,7 +77,7 @@ function filling(namespace: NewNamespace, position: () => number): NewObject {
         children.set(parent, count);
       }
       if ('created' in fields) created.set(path, countOf(fields, 'created'));
-      // Nothing would tell of a state that cannot be encoded.
+      // Fail now if the data cannot be encoded. The checkpoint would not report the error.
       encodeValue(fields.data, 'the data', Role.OPERATION);
       const ctime = timeOf(fields, 'ctime', 0);
       nodes.set(path, {
@@ -87,7 +91,7 @@ function filling(namespace: NewNamespace, position: () => number): NewObject {
       const root = nodes.get(ROOT) ?? newNode(ROOT, undefined, PERSISTENT, 0, 0);
       nodes.delete(ROOT);
       const all = [root, ...nodes.values()].map((node) => {
-        // Lines that are written by hand need not have it.
+        // `created` is optional, so count at least the imported children.
         const creates = Math.max(node.creates, children.get(node.path) ?? 0);
         return { ...node, creates };
       });

@@ -1,4 +1,4 @@
-/** Checks what an application asks for, and makes operations of it. All errors: ERR_INVALID_ARGUMENT. */
+/** Validates the arguments of namespace changes and builds their operations. Throws ERR_INVALID_ARGUMENT. */
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import {
@@ -14,26 +14,38 @@ import {
 import { checkPath, checkSequentialPath, ROOT } from './node-path.ts';
 import { PERSISTENT } from './node-tree.ts';
 
+/** The options of {@link TangoNamespace.create}. */
 export interface CreateOptions {
-  /** It ends with this thread's session, and cannot have children. Default false. */
+  /**
+   * If true, the node is deleted when this thread's session ends. An ephemeral node cannot have children.
+   * @default `false`
+   */
   readonly ephemeral?: boolean | undefined;
-  /** Appends ten digits to the path, from a number that grows with each child. Default false. */
+  /**
+   * If true, a ten-digit number is appended to the path, which may then end in `/`. The number counts all
+   * children ever created under the parent.
+   * @default `false`
+   */
   readonly sequential?: boolean | undefined;
 }
 
-/** One of the changes of `multi`; `version`: default -1, any. */
+/**
+ * One change of {@link TangoNamespace.multi}. The property `create`, `set`, `delete` or `check` holds the
+ * path. `check` changes nothing, and fails unless the node exists with the given version. `version`
+ * defaults to -1, which matches any version.
+ */
 export type NodeChange<T = unknown> =
   | ({ readonly create: string; readonly data?: T | undefined } & CreateOptions)
   | { readonly set: string; readonly data: T; readonly version?: number | undefined }
   | { readonly delete: string; readonly version?: number | undefined }
   | { readonly check: string; readonly version?: number | undefined };
 
-/** The session of this thread; undefined in a read-only view, where changes are refused later. */
+/** Returns this thread's session, or undefined in a read-only view, where the change is rejected later. */
 export type OwnSession = () => SessionId | undefined;
 
 const KINDS = ['create', 'set', 'delete', 'check'] as const;
 const CREATE_OPTIONS = ['ephemeral', 'sequential'];
-/** What a change of each kind may have besides its path. */
+/** The properties that each kind of change may have besides its path. */
 const BESIDE = {
   create: ['data', ...CREATE_OPTIONS],
   set: ['data', 'version'],
@@ -61,7 +73,7 @@ export function setOf(path: string, data: unknown, version: number): NodeOperati
 }
 
 export function deleteOf(path: string, version: number): NodeOperation {
-  if (checkPath(path) === ROOT) throw invalid('path', path, 'another one than the root');
+  if (checkPath(path) === ROOT) throw invalid('path', path, 'a path other than the root');
   return [DELETE, path, checkVersion(version)];
 }
 
@@ -88,9 +100,9 @@ function checkKind(change: unknown): void {
   const [kind] = kinds;
   if (kinds.length === 1)
     return checkKeys(`a change with ${kind}`, change, [kind, ...BESIDE[kind]]);
-  // Names the kind that was meant, if the given one is nearly right.
+  // Reports an unknown property first, so that the message can suggest a correction for a typo.
   if (isObject) checkKeys('a change', change, [...KINDS, ...CREATE_OPTIONS, 'data', 'version']);
-  throw invalid('changes', change, `made of one of ${KINDS.join(', ')} each`);
+  throw invalid('changes', change, `objects that each have exactly one of ${KINDS.join(', ')}`);
 }
 
 function checkVersion(version: number): number {

@@ -22,7 +22,10 @@ import {
 } from './node-operations.ts';
 import { newNode, type TreeNode } from './node-tree.ts';
 
-/** `context` must not deliver events. Its tree is changed on trial, and restored before this returns. */
+/**
+ * Returns the growth in bytes. `context` must not deliver events: its tree is changed speculatively, and
+ * restored before this returns.
+ */
 export function namespaceGrowth(operation: Operation, context: NodeContext): number {
   checkOperation(operation);
   if (operation[0] === END_SESSION) {
@@ -37,7 +40,7 @@ export function namespaceGrowth(operation: Operation, context: NodeContext): num
   return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
 }
 
-/** Returns undefined if one of the changes is refused. */
+/** Applies the changes and returns their total growth, or undefined if one of them is rejected. */
 function applyAndMeasure(
   changes: readonly NodeOperation[],
   context: NodeContext,

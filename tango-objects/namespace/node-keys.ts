@@ -1,13 +1,11 @@
 /**
- * The keys by which changes of nodes conflict: those that a change touches, and those that its effect
- * depends on.
+ * The conflict keys of namespace operations: the keys that an operation writes, and the keys that it reads.
  *
- *   node n      the node: touched when it is created, deleted, set
- *   exists n    touched when it is created or deleted
- *   names n     the names of its children: touched when one is created or deleted
- *   numbers n   the numbers of its sequential children: touched when one is created. Its name is known
- *               only in the log, so a read that finds no node at a name that ends in a number depends on
- *               this
+ *    node n      written when n is created, deleted or set
+ *    exists n    written when n is created or deleted
+ *    names n     written when a child of n is created or deleted
+ *    numbers n   written when a sequential child of n is created. The child's name is known only once
+ *                the operation is in the log, so a read that finds no node at a numbered path reads this key
  */
 import {
   ANY_VERSION,
@@ -21,7 +19,10 @@ import {
 } from './node-operations.ts';
 import { isNumbered, parentOf } from './node-path.ts';
 
-/** An empty list would mean the whole namespace. */
+/**
+ * A key that nothing reads, for operations that write nothing. An empty list would mean the whole
+ * namespace.
+ */
 const NOTHING = ['nothing'];
 
 export function nodeKey(path: string): string {
@@ -40,7 +41,7 @@ function existsKey(path: string): string {
   return `exists ${path}`;
 }
 
-/** The keys that the change touches; none: all of them. */
+/** Returns the keys that the operation writes. An empty list means the whole namespace. */
 export function touchedBy(operation: Operation): string[] {
   const operations = nodeOperationsOf(operation);
   if (operations === undefined) return [];
@@ -57,7 +58,10 @@ function touchedByOne(operation: NodeOperation): string[] {
   return [nodeKey(path), existsKey(path), namesKey(parent)];
 }
 
-/** What the effect and the result depend on. Read each key BEFORE `isThere` is called for the next. */
+/**
+ * Yields the keys that the operation's effect and result depend on. The caller must read each key BEFORE it
+ * asks for the next key, because the read updates the state that `isThere` inspects.
+ */
 export function* readBy(
   operation: Operation,
   isThere: (path: string) => boolean,
@@ -77,7 +81,7 @@ export function* readBy(
   }
 }
 
-/** Whether a node is there. */
+/** Yields the keys that determine whether a node exists. */
 export function* existence(path: string, isThere: (path: string) => boolean): Generator<string> {
   yield existsKey(path);
   if (!isThere(path) && isNumbered(path)) yield numbersKey(parentOf(path));

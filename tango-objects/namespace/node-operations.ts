@@ -1,4 +1,6 @@
-/** What changes to nodes look like in the log, and what they do: ZooKeeper's rules. */
+/**
+ * The operations of a namespace as the log stores them, and their effects, which follow ZooKeeper's rules.
+ */
 
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -33,7 +35,7 @@ export type CreateOperation = readonly [
   time: number,
 ];
 
-/** `time`: milliseconds since the epoch, by the clock of the thread that makes the change. */
+/** A change to one node. `time` is in milliseconds since 1970, by the clock of the writing thread. */
 export type NodeOperation =
   | CreateOperation
   | readonly [kind: typeof SET, path: string, data: unknown, version: number, time: number]
@@ -44,20 +46,29 @@ export type Operation =
   | readonly [kind: typeof MULTI, operations: readonly NodeOperation[]]
   | readonly [kind: typeof END_SESSION, session: SessionId, isDead: boolean];
 
+/**
+ * What happened to a node: it was `created` or `deleted`, its data was set (`changed`), or one of its
+ * children was created or deleted (`children`).
+ */
 export type NodeEventType = 'created' | 'deleted' | 'changed' | 'children';
 
+/** An event that a watch reports. */
 export interface NodeEvent {
-  /** `children`: a child of the node was created or deleted. */
+  /** What happened to the node. */
   readonly type: NodeEventType;
+  /** The path of the node. */
   readonly path: string;
   /** The position of the change in the log. */
   readonly position: number;
 }
 
-/** The path of a created node; the Stat of a node whose data was set; otherwise undefined. */
+/**
+ * The result of one change of `multi`: the path for `create`, the new `Stat` for `set`, otherwise
+ * undefined.
+ */
 export type NodeResult = string | Stat | undefined;
 
-/** Result of a change whose precondition does not hold: nothing was changed. */
+/** The result of a change whose precondition failed. Nothing was changed. */
 export class Refusal {
   readonly code: TangoErrorCode;
   readonly path: string;
@@ -70,7 +81,7 @@ export class Refusal {
     this.index = index;
   }
 
-  /** The error that the maker of the change gets. */
+  /** Returns the error to throw to the caller that requested the change. */
   error(object: string): TangoError {
     const place = this.index === undefined ? '' : `, index=${this.index}`;
     const text = `${TEXTS[this.code]}: path=${this.path}${place}`;
@@ -80,15 +91,15 @@ export class Refusal {
 }
 
 const TEXTS: Partial<Record<TangoErrorCode, string>> = {
-  ERR_NO_NODE: 'the node, or its parent, is not there',
-  ERR_NODE_EXISTS: 'the node is there already',
+  ERR_NO_NODE: 'the node or its parent does not exist',
+  ERR_NODE_EXISTS: 'the node already exists',
   ERR_NOT_EMPTY: 'the node has children',
-  ERR_BAD_VERSION: 'the data of the node has another version',
-  ERR_NO_CHILDREN_FOR_EPHEMERALS: 'the parent is ephemeral, and has no children',
+  ERR_BAD_VERSION: 'the node has a different version',
+  ERR_NO_CHILDREN_FOR_EPHEMERALS: 'an ephemeral node cannot have children',
   ERR_SESSION_EXPIRED: 'the session that would own the node has ended',
 };
 
-/** What changes are made in. */
+/** The state that operations are applied to, and the receiver of their events. */
 export interface NodeContext {
   readonly tree: NodeTree;
   readonly position: number;
@@ -130,15 +141,16 @@ export function checkOperation(operation: Operation): void {
   if (operation[0] === MULTI) for (const one of operation[1]) IN_MULTI.check(one);
 }
 
-/** The first ephemeral node that the change creates. */
+/** Returns the operation's first create of an ephemeral node, if there is one. */
 export function ephemeralOf(operation: Operation): CreateOperation | undefined {
   const all = operation[0] === MULTI ? operation[1] : [operation as NodeOperation];
   return all.find((one): one is CreateOperation => one[0] === CREATE && one[3] !== PERSISTENT);
 }
 
 /**
- * False: the change is refused, or only checks something. A change in the name of a session that has ended is
- * appended, since the thread learns of the end in that way.
+ * Returns false if the operation would be rejected or only checks versions, so that it need not be
+ * appended. An operation of an expired session is appended anyway, because that is how its thread learns of
+ * the expiry.
  */
 export function hasEffect(operation: Operation, context: NodeContext): boolean {
   if (operation[0] === END_SESSION) return true;
@@ -151,7 +163,7 @@ function isEffect([kind]: NodeOperation, result: unknown): boolean {
   return result instanceof Refusal ? result.code === 'ERR_SESSION_EXPIRED' : kind !== CHECK;
 }
 
-/** Makes all changes or none. Returns their results, one for each. */
+/** Applies all changes or none. Returns one result per change, or the first Refusal. */
 export function changeNodes(
   operations: readonly NodeOperation[],
   context: NodeContext,
@@ -160,7 +172,10 @@ export function changeNodes(
   return refusal ?? operations.map((one) => changeNode(one, context) as NodeResult);
 }
 
-/** Found on trial, since each change sees those before it. Throws for data that cannot be encoded. */
+/**
+ * Returns the Refusal of the first change that would fail. Applies the changes speculatively, because each
+ * change sees the changes before it. Throws for data that cannot be encoded.
+ */
 function firstRefusal(
   operations: readonly NodeOperation[],
   context: NodeContext,
@@ -190,7 +205,7 @@ export function changeNode(operation: NodeOperation, context: NodeContext): Node
   return stat(path);
 }
 
-/** undefined: the change can be made. */
+/** Checks the preconditions of a change. Returns undefined if the change can be applied. */
 export function refusalOf(
   operation: NodeOperation,
   { tree, isEnded }: Pick<NodeContext, 'tree' | 'isEnded'>,
@@ -215,7 +230,7 @@ export function refusalOf(
   return isParent ? new Refusal('ERR_NOT_EMPTY', path) : undefined;
 }
 
-/** Deletes the nodes that belong to the session. They have no children. */
+/** Deletes the session's ephemeral nodes, which never have children. */
 export function deleteHeld(session: SessionId, context: NodeContext): void {
   for (const path of [...context.tree.heldBy(session)].sort()) remove(path, context);
 }

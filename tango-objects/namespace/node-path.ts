@@ -1,10 +1,10 @@
-/** Paths of nodes, by ZooKeeper's rules. */
+/** Validates and manipulates node paths, following ZooKeeper's rules. */
 import { invalid } from '../../common/arguments.ts';
 
 export const ROOT = '/';
-/** How many digits, at least, the number after a sequential node's name has. */
+/** The minimum number of digits in the suffix of a sequential node. */
 const DIGITS = 10;
-/** In characters. A path is a part of keys, and a number may be appended to it. */
+/** In characters. The limit leaves space for the prefix of a conflict key and for a sequential suffix. */
 const PATH_LENGTH_MAX = 65_000;
 const ENDS_IN_NUMBER = new RegExp(`\\d{${DIGITS}}$`);
 
@@ -18,23 +18,23 @@ export function checkPath(path: unknown): string {
     throw invalid('path', path, 'an absolute path');
   }
   if (path.length > PATH_LENGTH_MAX) {
-    throw invalid('path', path.length, `of at most ${PATH_LENGTH_MAX} characters`);
+    throw invalid('path', path.length, `at most ${PATH_LENGTH_MAX} characters long`);
   }
   if (path === ROOT) return path;
   for (const name of path.slice(1).split('/')) {
     if (name === '' || name === '.' || name === '..') {
-      throw invalid('path', path, 'without empty and relative names, and no / at the end');
+      throw invalid('path', path, 'free of empty names, . and .., and must not end in /');
     }
   }
   for (let i = 0; i < path.length; i++) {
     if (!isAllowed(path.charCodeAt(i))) {
-      throw invalid('path', path, `of characters that paths may have, unlike that at ${i}`);
+      throw invalid('path', path, `free of forbidden characters, but has one at index ${i}`);
     }
   }
   return path;
 }
 
-/** As checkPath, for a path that gets a number appended: it may end in `/`. */
+/** Checks the path of a sequential node before its number is appended. Such a path may end in `/`. */
 export function checkSequentialPath(path: unknown): string {
   if (typeof path !== 'string') throw invalid('path', path, 'an absolute path');
   checkPath(numbered(path, 0));
@@ -46,7 +46,7 @@ function isAllowed(unit: number): boolean {
   return unit < 0xd800 || (unit > 0xf8ff && unit < 0xfff0);
 }
 
-/** The parent of the root is the root. */
+/** Returns the parent's path. The parent of the root is the root. */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/');
   return slash <= 0 ? ROOT : path.slice(0, slash);
@@ -60,7 +60,7 @@ export function childOf(path: string, name: string): string {
   return path === ROOT ? ROOT + name : `${path}/${name}`;
 }
 
-/** The path of a sequential node. */
+/** Appends the number of a sequential node to its path. */
 export function numbered(path: string, number: number): string {
   return path + String(number).padStart(DIGITS, '0');
 }

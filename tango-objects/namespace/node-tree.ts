@@ -1,4 +1,4 @@
-/** The nodes of a namespace, by path, with changes that can be taken back. */
+/** The nodes of a namespace by path, with support for undoing speculative changes. */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
@@ -10,37 +10,41 @@ import { nameOf, parentOf, ROOT } from './node-path.ts';
 /** The ephemeralOwner of a node that belongs to no session. */
 export const PERSISTENT: SessionId = 0;
 
-/** What ZooKeeper reports about a node, without what concerns ACLs. */
+/** The metadata of a node: ZooKeeper's `Stat` without the field for ACLs. */
 export interface Stat {
-  /** Position of the change that created the node. */
+  /** The log position of the change that created the node. */
   readonly czxid: number;
-  /** Position of the change that last set its data. */
+  /** The log position of the change that last set the node's data, or created the node. */
   readonly mzxid: number;
-  /** Position of the change that last created or deleted a child, or that created the node. */
+  /** The log position of the change that last created or deleted a child, or created the node. */
   readonly pzxid: number;
-  /** Milliseconds since the epoch, by the clock of the thread that created the node; 0 for the root. */
+  /** The creation time in milliseconds since 1970, by the creating thread's clock. It is 0 for the root. */
   readonly ctime: number;
-  /** Like ctime, but for the last change of its data. */
+  /** The time at which the data was last set, in milliseconds since 1970, by the writing thread's clock. */
   readonly mtime: number;
-  /** How often its data was changed. */
+  /** How many times the node's data has been set since the node was created. */
   readonly version: number;
-  /** How many children were created and deleted. */
+  /** How many times a child of the node has been created or deleted. */
   readonly cversion: number;
-  /** The session whose end deletes the node; 0: none. */
+  /** The session that owns an ephemeral node, or 0 for a persistent node. */
   readonly ephemeralOwner: SessionId;
-  /** The length of a Uint8Array, or of the encoding of any other value; 0: undefined. */
+  /**
+   * The size of the data in bytes: the length of a `Uint8Array`, the encoded size of any other value, or 0
+   * for undefined.
+   */
   readonly dataLength: number;
+  /** The number of children. */
   readonly numChildren: number;
 }
 
 type Stored = 'czxid' | 'mzxid' | 'pzxid' | 'ctime' | 'mtime' | 'version';
 
-/** Nodes are replaced, never changed. */
+/** A stored node. Nodes are replaced, never mutated. */
 export interface TreeNode extends Pick<Stat, Stored> {
   readonly path: string;
   readonly data: unknown;
   readonly owner: SessionId;
-  /** How many children were ever created: the number of the next sequential one. */
+  /** How many children were ever created, which is also the number of the next sequential child. */
   readonly creates: number;
 }
 
@@ -58,17 +62,17 @@ export const NODE_FIELDS = [
   'creates',
 ];
 
-/** Paths or names, in no particular order. */
+/** A set of paths or names, in no particular order. */
 type Names = GrowingMap<string, true>;
 
-/** Every operation except all() is O(1); a trial costs as much as is changed. */
+/** Every operation except all() is O(1). Undoing speculative changes costs as much as making them. */
 export class NodeTree {
   readonly #nodes = new KeyedMap<string, TreeNode>();
   /** Names of children, by parent. */
   readonly #names = new GrowingMap<string, Names>();
   /** Paths of ephemeral nodes, by owner. */
   readonly #held = new GrowingMap<SessionId, Names>();
-  /** Nodes created and deleted in the trials under way: whether each existed before, and who owns it. */
+  /** The undo log for `#names` and `#held`: the nodes that were speculatively created or deleted. */
   readonly #changed: (readonly [path: string, wasThere: boolean, owner: SessionId])[] = [];
   #trials = 0;
 
@@ -111,7 +115,7 @@ export class NodeTree {
     return this.#held.size > 0;
   }
 
-  /** undefined: deletes the node. A node that is replaced keeps its owner. */
+  /** Stores a node, or deletes it if `node` is undefined. A replacement must have the same owner. */
   put(path: string, node: TreeNode | undefined): void {
     const before = this.#nodes.get(path);
     if (node === undefined) this.#nodes.delete(path);
@@ -122,7 +126,10 @@ export class NodeTree {
     this.#link(path, owner, node !== undefined);
   }
 
-  /** What follows is on trial; trials end in the opposite order. */
+  /**
+   * Makes the following changes speculative, and returns their undo function. Nested calls are undone in
+   * reverse order.
+   */
   tryOut(): Undo {
     const nodes = this.#nodes.tryOut();
     const first = this.#changed.length;
@@ -139,12 +146,15 @@ export class NodeTree {
     });
   }
 
-  /** Every node as it is now, in the order of creation and so parents first: the same in every thread. */
+  /**
+   * Returns a snapshot of all nodes in creation order, so parents come first. Every thread gets the same
+   * order.
+   */
   all(): Iterable<TreeNode> {
     return allOf(this.#nodes.cursor(), ({ value }) => value);
   }
 
-  /** Returns what `change` returns, and takes back what it has changed, even if it throws. */
+  /** Calls `change` and returns its result, then undoes its changes, even if it throws. */
   tried<T>(change: () => T): T {
     const undo = this.tryOut();
     try {
@@ -166,7 +176,7 @@ export class NodeTree {
       ctime,
       mtime,
       version,
-      // The children that are missing were deleted.
+      // Creates plus deletes, where the deletes are `creates - numChildren`.
       cversion: 2 * node.creates - numChildren,
       ephemeralOwner: node.owner,
       dataLength: lengthOf(node),
@@ -180,7 +190,7 @@ export class NodeTree {
   }
 }
 
-/** A node created at `position` of the log, and at `time`. */
+/** Returns a node that is created at the given log position and time. */
 export function newNode(
   path: string,
   data: unknown,
@@ -201,10 +211,10 @@ function lengthOf(node: TreeNode): number {
   return known;
 }
 
-/** The data lengths of nodes whose Stat was read. */
+/** Caches `dataLength` for the nodes whose Stat was read. */
 const LENGTHS = new WeakMap<TreeNode, number>();
 
-/** Adds the name to the names under the key, or removes it. */
+/** Adds the name to the set under `key` if `isThere` is true, and removes it otherwise. */
 function put<K>(all: GrowingMap<K, Names>, key: K, name: string, isThere: boolean): void {
   const names = all.get(key) ?? new GrowingMap();
   if (isThere) names.set(name, true);

@@ -11,13 +11,13 @@ import type { NodeEvent, NodeEventType } from './node-operations.ts';
 import { parentOf, ROOT } from './node-path.ts';
 import type { NodeTree } from './node-tree.ts';
 
-/** What a watch wants to hear about. */
+/** Selects the events that a watch receives. */
 export interface WatchedNodes {
   readonly path: string;
   readonly types: readonly NodeEventType[];
-  /** Whether it also covers the nodes below. */
+  /** Whether the watch also covers the node's descendants. */
   readonly isRecursive: boolean;
-  /** Whether it ends with its first event. */
+  /** Whether the watch ends after its first event. */
   readonly isOnce: boolean;
 }
 
@@ -28,15 +28,23 @@ export const ONCE = {
   children: ['deleted', 'children'],
 } as const satisfies Record<string, readonly NodeEventType[]>;
 
+/**
+ * Selects the events of {@link TangoNamespace.watchOnce}. `'exists'` waits for `created`, `deleted` or
+ * `changed`. `'data'` waits for `deleted` or `changed`. `'children'` waits for `deleted` or `children`.
+ */
 export type WatchKind = keyof typeof ONCE;
 
-/** The events of a watch that stays; of a recursive one, those of ONCE.exists. */
+/** The event types of a persistent watch. A recursive watch uses ONCE.exists instead. */
 export const EVERY_TYPE: readonly NodeEventType[] = [...ONCE.exists, 'children'];
 
+/** The options of {@link TangoNamespace.watch}. */
 export interface WatchOptions {
-  /** Watches all nodes below, too, and then gives no events of type `children`. Default false. */
+  /**
+   * If true, the watch also covers all descendants of the node, and reports no `children` events.
+   * @default `false`
+   */
   readonly recursive?: boolean | undefined;
-  /** Ends the watch with ERR_ABORTED. */
+  /** Aborting this signal ends the watch with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -47,6 +55,7 @@ interface Waiter {
 
 type Durable = Pick<ObjectBinding, 'told' | 'withDurability'>;
 
+/** The active watches of one namespace view. Plays the log while any of them is awaited. */
 export class NodeWatches extends PlayedWaits {
   readonly #binding: Durable;
   readonly #all = new Set<NodeWatch>();
@@ -61,7 +70,7 @@ export class NodeWatches extends PlayedWaits {
     return this.#all.size === 0;
   }
 
-  /** From now on, the watch gets every event that reaches the view. */
+  /** Adds a watch, which receives the events that the view applies from now on. */
   add(nodes: WatchedNodes, signal: AbortSignal | undefined): NodeWatch {
     const watch = new NodeWatch(nodes, signal, this);
     this.#all.add(watch);
@@ -77,19 +86,24 @@ export class NodeWatches extends PlayedWaits {
     if (there?.size === 0) this.#byPath.delete(watch.path);
   }
 
-  /** O(depth of the path), and O(1) without watches. */
+  /**
+   * Passes an event to the watches of the node and its ancestors. Costs O(depth), or O(1) without watches.
+   */
   tell(event: NodeEvent): void {
     if (this.#all.size === 0) return;
-    // All watches get the same event.
+    // Frozen, because all watches share the event object.
     Object.freeze(event);
     for (let path = event.path; ; path = parentOf(path)) {
-      // A watch that ends here removes itself.
+      // Iterate over a copy, because a one-time watch removes itself.
       for (const watch of [...(this.#byPath.get(path) ?? [])]) watch.take(event);
       if (path === ROOT) return;
     }
   }
 
-  /** Delivers an event once it is on disk, whatever the namespace's durability: it may leave the process. */
+  /**
+   * Delivers an event once it is durable, regardless of the namespace's durability, because the application
+   * may pass the event on to other systems.
+   */
   hand(event: NodeEvent, { resolve, reject }: Waiter): void {
     const result = { done: false, value: event } as const;
     const { told, withDurability } = this.#binding;
@@ -107,10 +121,12 @@ export class NodeWatches extends PlayedWaits {
 }
 
 /**
- * Events of watched nodes, in log order. Events are kept until they are taken. The watch ends when its loop
- * is left, or with return(); after that, or once the signal is aborted, nothing is kept.
+ * An async iterator over the events of watched nodes, in log order. {@link TangoNamespace.watch} returns
+ * it. Events are buffered until they are consumed. Leaving the loop, calling `return()` or aborting the
+ * signal ends the watch and discards the buffer.
  */
 export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
+  /** The path of the watched node. */
   readonly path: string;
   readonly #nodes: WatchedNodes;
   readonly #watches: NodeWatches;
@@ -136,8 +152,10 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
   }
 
   /**
-   * The next event; may be called again before it has arrived. Keeps the thread alive meanwhile. Rejects
-   * with ERR_ABORTED, and whatever a read throws; then the watch has ended, as it has with close().
+   * Resolves to the next event, and keeps the thread alive meanwhile. Several calls may be pending at once.
+   * Closing the log ends the iteration normally. Any error of a read rejects the call and ends the watch.
+   *
+   * @throws `ERR_ABORTED` if the watch's signal is aborted.
    */
   next(): Promise<IteratorResult<NodeEvent, undefined>> {
     const event = this.#events.take();
@@ -148,14 +166,14 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
     }
     if (this.#failure !== undefined) return inTurns(Promise.reject(this.#failure));
     if (this.#hasEnded) return inTurns(Promise.resolve({ done: true, value: undefined }));
-    // What comes now is told at once, before a read can show it.
+    // Not wrapped in inTurns(): a new event must be delivered at once, before a read can show its change.
     return new Promise((resolve, reject) => {
       this.#waiters.add({ resolve, reject });
       this.#watches.play();
     });
   }
 
-  /** Ends the watch, and everything that waits for it. */
+  /** Ends the watch and discards its buffered events. Pending `next()` calls resolve with `done: true`. */
   return(): Promise<IteratorResult<NodeEvent, undefined>> {
     this.#end();
     this.#events.takeAll();
@@ -163,10 +181,12 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
     return inTurns(Promise.resolve({ done: true, value: undefined }));
   }
 
+  /** Returns the watch itself, so that it works with `for await`. */
   [Symbol.asyncIterator](): this {
     return this;
   }
 
+  /** Ends the watch at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
   }
@@ -183,7 +203,7 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
 
   /** @internal */
   fail(error: unknown): void {
-    // The caller that waits for a single event has to learn that it will not come.
+    // Closing the log ends an iteration normally, but watchOnce() must reject because it has no event.
     if (isClosing(error) && !this.#nodes.isOnce) return void this.return();
     this.#end();
     this.#events.takeAll();
@@ -199,9 +219,9 @@ export class NodeWatch implements AsyncIterableIterator<NodeEvent> {
 }
 
 /**
- * What happened between two views of a namespace, as far as that can be told without the log: one event of
- * each kind per node, in log order, at the position of the last change of that kind. What was created and
- * deleted in between is missing. O(n log n).
+ * Derives events by comparing two states of a namespace, when the log between them is unavailable. Returns
+ * at most one event of each type per node, in log order, at the position of the last change of that type. A
+ * node that was created and deleted in between has no events. Costs O(n log n).
  */
 export function differences(before: NodeTree, after: NodeTree): NodeEvent[] {
   const events: NodeEvent[] = [];
@@ -224,7 +244,10 @@ export function differences(before: NodeTree, after: NodeTree): NodeEvent[] {
   return events.sort((one, other) => one.position - other.position);
 }
 
-/** The latest it can be: its first ancestor that is there has lost its last child then, or is new. */
+/**
+ * Returns the latest position at which the node can have been deleted: when its nearest surviving ancestor
+ * last had a child created or deleted, or when that ancestor was recreated.
+ */
 function deletedAt(path: string, before: NodeTree, after: NodeTree): number {
   for (let at = path; ; at = parentOf(at)) {
     const node = after.get(at);

@@ -58,21 +58,38 @@ import {
   type WatchOptions,
 } from './node-watches.ts';
 
+/** A node's data and metadata, as {@link TangoNamespace.get} returns them. */
 export interface NodeState<T = unknown> {
-  /** undefined: it was created without data. Frozen, or the reader's own copy, as in a TangoMap. */
+  /**
+   * The node's data, or undefined if it was created without data. As in a `TangoMap`, the value is either
+   * frozen or the caller's own copy.
+   */
   readonly data: T;
+  /** The node's metadata. */
   readonly stat: Stat;
 }
 
 /**
- * Nodes by path. `/` always exists. Each node has data (any value that can be encoded), a version, and
- * children. docs/guides/namespace.md says what is the same as in ZooKeeper, and what conflicts in
- * transactions. Reads and changes are O(1), children O(k log k), a checkpoint O(n log n); a transaction costs
- * as much as it changes.
+ * A tree of nodes with the interface of ZooKeeper. Open it with `tango.namespace(name)`. Each node has a
+ * path, a version, children, and data, which is any value that can be encoded. The root `/` always exists.
  *
- * Errors, with the path as `key`: ERR_INVALID_ARGUMENT for an invalid path, ERR_NO_NODE, and those listed
- * with each call. The promise of a change rejects with them. In the body of a transaction they are thrown,
- * and the failed change is not part of the transaction. Other errors: see TangoObject.
+ * A path is absolute, has `/` between its names and no trailing `/`, and has at most 65,000 characters. A
+ * name must not be empty, `.` or `..`. Control characters, U+D800 to U+F8FF, and U+FFF0 to U+FFFF are not
+ * allowed. Every call throws `ERR_INVALID_ARGUMENT` for an invalid path.
+ *
+ * An error about a node has the node's path as its `key`. In a transaction, a change that fails throws at
+ * once and is left out of the transaction. Reads are linearizable. Reads and changes cost O(1), or O(depth)
+ * while there are watches.
+ *
+ * See docs/guides/namespace.md for conflicts and the differences from ZooKeeper, and {@link TangoObject}
+ * for the errors that every object can throw.
+ *
+ * @example
+ * ```js
+ * const namespace = await tango.namespace('services');
+ * await namespace.create('/config', { port: 80 });
+ * console.log(namespace.get('/config').data); // { port: 80 }
+ * ```
  */
 export class TangoNamespace<T = unknown> extends SlicedObject<Operation> implements SessionHolder {
   static readonly typeName: string = 'namespace';
@@ -82,7 +99,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   readonly #sessions: Sessions | undefined;
   readonly #ended: EndedSessions;
   readonly #watches: NodeWatches;
-  /** The owner of an ephemeral node that is created. */
+  /** Returns the session that will own a new ephemeral node, and marks that session as holding something. */
   readonly #ownSession = (): SessionId | undefined => {
     const session = this.#sessions?.take();
     if (session !== undefined) this.#sessions?.own.hold(session);
@@ -100,28 +117,40 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     this.#watches = new NodeWatches(playUntil, binding);
   }
 
-  /** The `ephemeralOwner` of what this thread creates from now on; undefined in history. */
+  /**
+   * This thread's session, which is the `ephemeralOwner` of the ephemeral nodes that it creates from now
+   * on. Undefined in a snapshot.
+   */
   get session(): SessionId | undefined {
     return this.#sessions?.take();
   }
 
-  /** Linearizable; blocks only for an entry that its writer has not finished. Throws ERR_NO_NODE. */
+  /**
+   * Returns a node's data and metadata.
+   *
+   * @throws `ERR_NO_NODE` if the node does not exist.
+   */
   get(path: string): NodeState<T> {
     const stat = this.exists(path);
     if (stat === undefined) throw new Refusal('ERR_NO_NODE', path).error(this.name);
     return { data: guarded(this.#tree.get(path)?.data) as T, stat };
   }
 
-  /** undefined: there is no such node. */
+  /** Returns a node's metadata, or undefined if the node does not exist. */
   exists(path: string): Stat | undefined {
     checkPath(path);
     this.ready(nodeKey(path));
-    // A sequential node may be created there by a change that does not know its name yet.
+    // A sequential create may produce this path, but cannot name it in its conflict keys.
     if (!this.#tree.has(path) && isNumbered(path)) this.ready(numbersKey(parentOf(path)));
     return this.#stat(path);
   }
 
-  /** The names of its children by code units, so sequential ones as created. Throws ERR_NO_NODE. */
+  /**
+   * Returns the names of a node's children, sorted by UTF-16 code units. Sequential nodes with the same
+   * prefix are therefore in creation order. Costs O(k log k) for k children.
+   *
+   * @throws `ERR_NO_NODE` if the node does not exist.
+   */
   children(path: string): string[] {
     checkPath(path);
     for (const key of existence(path, (one) => this.#tree.has(one))) this.ready(key);
@@ -131,79 +160,141 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * Creates a node; resolves to its path. Rejects with ERR_NODE_EXISTS; ERR_NO_NODE: there is no parent;
-   * ERR_NO_CHILDREN_FOR_EPHEMERALS; ERR_SESSION_EXPIRED: this thread's session, which would own the node,
-   * has ended meanwhile; another call uses the next one.
+   * Creates a node, and resolves to its path. The path of a sequential node includes its number.
+   *
+   * @throws `ERR_NODE_EXISTS` if the node already exists.
+   * @throws `ERR_NO_NODE` if the parent does not exist.
+   * @throws `ERR_NO_CHILDREN_FOR_EPHEMERALS` if the parent is ephemeral.
+   * @throws `ERR_SESSION_EXPIRED` if the node is ephemeral and this thread's session has expired. The next
+   *   call uses a new session.
+   * @example
+   * ```js
+   * const namespace = await tango.namespace('services');
+   * await namespace.create('/workers');
+   * const path = await namespace.create('/workers/w-', { port: 80 }, { ephemeral: true, sequential: true });
+   * console.log(path); // /workers/w-0000000000
+   * ```
    */
   create(path: string, data?: T, options: CreateOptions = {}): Promise<string> {
     return this.#change(() => createOf(path, data, options, this.#ownSession));
   }
 
-  /** As create; blocks. */
+  /** Creates a node, blocks until the change is in the log, and returns the path. See {@link create}. */
   createSync(path: string, data?: T, options: CreateOptions = {}): string {
     return this.#changeNow(createOf(path, data, options, this.#ownSession));
   }
 
-  /** Replaces the node's data, if `version` is its version or -1; ERR_NO_NODE, ERR_BAD_VERSION. */
+  /**
+   * Replaces a node's data and increments its version. Resolves to the node's new metadata.
+   *
+   * @param version The version that the node must have. The default, -1, matches any version.
+   * @throws `ERR_NO_NODE` if the node does not exist.
+   * @throws `ERR_BAD_VERSION` if the node has a different version.
+   */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
     return this.#change(() => setOf(path, data, version));
   }
 
-  /** As set; blocks. */
+  /** Replaces a node's data and blocks until the change is in the log. See {@link set}. */
   setSync(path: string, data: T, version = ANY_VERSION): Stat {
     return this.#changeNow(setOf(path, data, version));
   }
 
-  /** Deletes the node, if `version` is its version or -1; ERR_NO_NODE, ERR_BAD_VERSION, ERR_NOT_EMPTY. */
+  /**
+   * Deletes a node that has no children.
+   *
+   * @param version The version that the node must have. The default, -1, matches any version.
+   * @throws `ERR_NO_NODE` if the node does not exist.
+   * @throws `ERR_BAD_VERSION` if the node has a different version.
+   * @throws `ERR_NOT_EMPTY` if the node has children.
+   * @throws `ERR_INVALID_ARGUMENT` if the path is the root.
+   */
   delete(path: string, version = ANY_VERSION): Promise<void> {
     return this.#change(() => deleteOf(path, version));
   }
 
-  /** As delete; blocks. */
+  /** Deletes a node and blocks until the change is in the log. See {@link delete}. */
   deleteSync(path: string, version = ANY_VERSION): void {
     this.#changeNow(deleteOf(path, version));
   }
 
   /**
-   * Makes all the changes, in order and at one position, or none. Resolves to the result of each: a path,
-   * what set() resolves to, or undefined. Rejects with the error of the first one that fails, and its index
-   * among them as `index`. `check`: ERR_NO_NODE, ERR_BAD_VERSION.
+   * Applies several changes atomically, at one log position. Each change sees the effects of the changes
+   * before it. If a change fails, none is applied, and the call rejects with that change's error, whose
+   * `index` identifies the change. The cost is proportional to the changes, not to the size of the tree.
+   *
+   * @returns One result per change: the path for `create`, the new `Stat` for `set`, and otherwise
+   *   undefined.
+   * @throws `ERR_NO_NODE` or `ERR_BAD_VERSION` if a `check` fails. Other changes fail as the single calls
+   *   do.
+   * @example
+   * ```js
+   * const namespace = await tango.namespace('services');
+   * await namespace.create('/config', 'old');
+   * await namespace.multi([
+   *   { check: '/config', version: 0 },
+   *   { create: '/backup', data: 'old' },
+   *   { set: '/config', data: 'new' },
+   * ]);
+   * console.log(namespace.children('/')); // [ 'backup', 'config' ]
+   * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
     return this.#change(() => multiOf(changes, this.#ownSession));
   }
 
-  /** As multi; blocks. */
+  /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
     return this.#changeNow(multiOf(changes, this.#ownSession));
   }
 
   /**
-   * Moves the node and everything below it to another namespace of this thread, or to another path in
-   * this one, as a transaction: every reader finds it in exactly one place. The nodes there are new,
-   * with the data. Resolves to the path there. ERR_NO_NODE: there is nothing to move, or no parent for
-   * it; ERR_NODE_EXISTS; ERR_UNSUPPORTED: an ephemeral node is among them; ERR_CONFLICT.
+   * Moves a node and its descendants to another namespace or another path, and resolves to the new path.
+   * The move is a transaction, so every reader finds the node in exactly one place. The nodes at the target
+   * have the same data but are new, with version 0 and new times.
+   *
+   * @param other The target namespace, opened from the same `Tango`. It may be this namespace.
+   * @param toPath The target path. The default is `path`.
+   * @throws `ERR_NO_NODE` if the node or the target's parent does not exist.
+   * @throws `ERR_NODE_EXISTS` if the target already exists.
+   * @throws `ERR_UNSUPPORTED` if the node or a descendant is ephemeral.
+   * @throws `ERR_CONFLICT` if the transaction runs out of retries.
+   * @example
+   * ```js
+   * const namespace = await tango.namespace('files');
+   * await namespace.create('/draft', 'text');
+   * console.log(await namespace.move('/draft', namespace, '/final')); // /final
+   * ```
    */
   move(path: string, other: TangoNamespace<T>, toPath = path): Promise<string> {
     return this.transact(() => this.#moved(path, other, toPath));
   }
 
-  /** As move; blocks. */
+  /** Moves a node and its descendants, and blocks until the move is in the log. See {@link move}. */
   moveSync(path: string, other: TangoNamespace<T>, toPath = path): string {
     return this.transactSync(() => this.#moved(path, other, toPath));
   }
 
   /**
-   * Everything that happens to the node from now on, and to those below it: each event once, in log order.
-   * Changes whose calls had returned before this one, in any thread, are not reported. An event is
-   * available before a read of this thread shows its change, so a read after this call misses nothing. A
-   * view that was far behind and starts from a checkpoint reports the differences. Events are kept until
-   * they are taken. Blocks and throws as a read does; ERR_ABORTED; ERR_UNSUPPORTED in history, and in the
-   * body of a transaction.
+   * Returns an async iterator over a node's events from now on, each once and in log order. The node need
+   * not exist. The watch ends when its loop is left or the log is closed.
    *
-   *     const events = namespace.watch('/config', { recursive: true, signal });
-   *     load(namespace.get('/config'));
-   *     for await (const { type, path } of events) if (type !== 'deleted') load(namespace.get(path));
+   * Changes that completed before this call, in any thread, are not reported. To miss nothing, call `watch`
+   * first and then read the node. Events are buffered until they are consumed. If this thread falls so far
+   * behind that it restarts from a checkpoint, the watch reports only the net differences.
+   *
+   * @throws `ERR_ABORTED` from the iterator if `signal` is aborted.
+   * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
+   * @example
+   * ```js
+   * const namespace = await tango.namespace('services');
+   * const events = namespace.watch('/', { recursive: true });
+   * await namespace.create('/config');
+   * for await (const { type, path } of events) {
+   *   console.log(type, path); // created /config
+   *   break;
+   * }
+   * ```
    */
   watch(path: string, options: WatchOptions = {}): NodeWatch {
     checkPath(path);
@@ -214,26 +305,33 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * Resolves to the next event of a kind, like the one-time watch that ZooKeeper's read of that kind sets.
-   * `exists`: created, deleted, changed; `data`: deleted, changed; `children`: deleted, children. Read
-   * first, and call this in the same turn: then nothing that the read has not seen is missed. Keeps the
-   * thread alive meanwhile. Rejects with ERR_NO_NODE, except for `exists`; ERR_ABORTED, ERR_CLOSED;
-   * ERR_UNSUPPORTED as watch, thrown in the body of a transaction.
+   * Resolves to a node's next event, like a one-time watch in ZooKeeper. Keeps the thread alive meanwhile.
+   * To miss no change, read the node first and call `watchOnce` in the same event-loop tick.
    *
-   *     while (namespace.exists('/ready') === undefined) await namespace.watchOnce('/ready', 'exists');
+   * @param kind Selects the events. See {@link WatchKind}.
+   * @throws `ERR_NO_NODE` if the node does not exist, unless `kind` is `'exists'`.
+   * @throws `ERR_ABORTED` if `signal` is aborted.
+   * @throws `ERR_CLOSED` if the log is closed before the event.
+   * @throws `ERR_UNSUPPORTED` in a snapshot or a transaction.
+   * @example
+   * ```js
+   * const namespace = await tango.namespace('services');
+   * setTimeout(() => namespace.create('/ready'), 10);
+   * while (namespace.exists('/ready') === undefined) await namespace.watchOnce('/ready', 'exists');
+   * ```
    */
   watchOnce(
     path: string,
     kind: WatchKind,
     options: Pick<WatchOptions, 'signal'> = {},
   ): Promise<NodeEvent> {
-    // Checked immediately: what is refused in a body has to fail the body.
+    // Throw synchronously, so that a call inside a transaction fails that transaction.
     this.outsideBody('nodes are watched');
     const once = this.#watchedOnce(path, kind, options);
     return once.catch((error) => inTurns(Promise.reject(error)));
   }
 
-  /** @internal How many nodes there are, with the root. */
+  /** @internal The number of nodes, including the root. */
   get nodeCount(): number {
     this.ready();
     return this.#tree.size;
@@ -279,7 +377,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return this.#tree.size;
   }
 
-  /** Nodes are replaced, never changed. */
+  /** Needs no copy, because nodes are replaced and never mutated. */
   protected freeze(): FrozenState {
     return frozenState([[...this.#ended.values()]], this.#tree.all());
   }
@@ -317,7 +415,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     }
     const isMulti = operation[0] === MULTI;
     const result = isMulti ? changeNodes(operation[1], context) : changeNode(operation, context);
-    // From now on a session may hold something.
+    // A session now owns a node, so this object must be notified when sessions end.
     if (this.#tree.hasOwners()) this.#sessions?.watch(this);
     return result;
   }
@@ -348,9 +446,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * A change does not depend on everything that it touches: two changes that create children of one node
-   * depend on the node alone. So what it depends on is read first, its result is found out on trial, and
-   * the change itself is made without a read.
+   * Makes a change inside a transaction. A change does not depend on every key that it writes: two creates
+   * under one parent write the parent's list of children, but depend only on its existence. So this reads
+   * the keys that the change depends on, computes the result speculatively, and then writes without
+   * reading.
    */
   #changeInBody<R>(operation: Operation): R {
     for (const key of readBy(operation, (path) => this.#tree.has(path))) this.ready(key);
@@ -368,7 +467,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   /**
-   * A blocked thread created the node under a session that has ended: it is deleted as soon as others see it.
+   * Returns a Refusal if the operation created an ephemeral node under a session that expired while this
+   * thread was blocked. Other threads delete such a node as soon as they see it.
    */
   #expired(operation: Operation): Refusal | undefined {
     const own = this.#sessions?.own;
@@ -377,7 +477,10 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return new Refusal('ERR_SESSION_EXPIRED', created[1]);
   }
 
-  /** In a body, the fields about children conflict with changes of children, once they are read. */
+  /**
+   * Returns a node's Stat. In a transaction, the fields about children are getters, so the transaction
+   * conflicts with changes to the children only if it reads these fields.
+   */
   #stat(path: string): Stat | undefined {
     const stat = this.#tree.stat(path);
     if (stat === undefined || !this.#binding.isInBody()) return stat;
@@ -402,7 +505,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     const walk = (from: string, to: string): void => {
       const { data, stat } = this.get(from);
       if (stat.ephemeralOwner !== PERSISTENT) {
-        const text = `an ephemeral node stays with its session's namespace: path=${from}`;
+        const text = `an ephemeral node cannot be moved: path=${from}`;
         throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name, key: from });
       }
       creates.push({ create: to, data });
@@ -410,7 +513,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
       deletes.push({ delete: from });
     };
     walk(checkPath(path), checkPath(toPath));
-    // Deletes come first, so that within one namespace nothing is moved below itself.
+    // Delete first, so that moving a node below itself fails because the target's parent is gone.
     this.multiSync(deletes);
     other.multiSync(creates);
     return toPath;
@@ -424,7 +527,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     checkPath(path);
     if (!Object.hasOwn(ONCE, kind)) throw invalid('kind', kind, Object.keys(ONCE).join(' or '));
     checkKeys('watchOnce', options, ['signal']);
-    // The watch starts from what was read last: the view moves only if it has to.
+    // The watch must start from the caller's last read, so update the view only if the node seems missing.
     if (kind !== 'exists' && !this.#tree.has(path)) this.get(path);
     const types = ONCE[kind];
     const watch = this.#watch({ path, types, isRecursive: false, isOnce: true }, options.signal);
@@ -435,10 +538,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   #watch(nodes: WatchedNodes, signal: AbortSignal | undefined): NodeWatch {
     this.outsideBody('nodes are watched');
     if (this.#sessions === undefined) {
-      const text = `nothing changes in history: object=${this.name}`;
+      const text = `a snapshot cannot be watched, because it never changes: object=${this.name}`;
       throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });
     }
-    // What the view lacks lies in the past. A one-time watch goes on from the read before it instead.
+    // Update the view first, so that earlier changes are not reported. A one-time watch instead continues
+    // from the caller's last read.
     if (!nodes.isOnce) this.ready();
     return this.#watches.add(nodes, checkSignal(signal));
   }

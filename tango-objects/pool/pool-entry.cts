@@ -1,8 +1,8 @@
 /**
- * Entry of a thread of a pool. piscina loads it by require(), and a thread that is ended while Node 20
- * requires an ES module takes the process along (`IsGraphAsync must be used on an instantiated module`). So this
- * is the one CommonJS file, and it imports what a thread does. piscina awaits the export before it says
- * that the thread is ready.
+ * The entry point of a pool thread. piscina loads it with require(). On Node 20, terminating a thread while
+ * it requires an ES module crashes the process (`IsGraphAsync must be used on an instantiated module`), so
+ * this file is CommonJS and loads the worker with import(). piscina awaits the export before it reports the
+ * thread as ready.
  */
 exports.default = import('./pool-worker.ts').then(async ({ loadTasks, runTask }) => {
   await loadTasks();

@@ -1,4 +1,4 @@
-/** What a pool is made with, and what a task can be run with: defaults, ranges, checks. */
+/** The options of pools and tasks, with their defaults and validation. */
 import { availableParallelism } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -18,45 +18,79 @@ const WAITING_DEFAULT = 65_536;
 const WAITING_MAX = 1_048_576;
 export const CLOSE_MS_MAX = 3_600_000;
 
+/** The options of `tango.pool()`. */
 export interface PoolOptions {
   /**
-   * The module of tasks: `new URL('./tasks.js', import.meta.url)`, or an absolute path. It exports
-   * functions of `(tango, input)`. It should have no top-level await: if a thread is ended while such a
-   * module is loading, Node 20 crashes the process.
+   * The module that exports the tasks, as a URL such as `new URL('./tasks.js', import.meta.url)` or an
+   * absolute path. A task is a function of `(tango, input)`. The module must not use top-level `await`,
+   * because Node 20 crashes if a thread is terminated while it loads such a module.
    */
   readonly module: URL | string;
-  /** How many threads are always kept, 0 … maxThreads; default 1. */
+  /**
+   * The number of threads that stay alive even when idle, from 0 to `maxThreads`.
+   * @default `1`
+   */
   readonly minThreads?: number | undefined;
   /**
-   * 1 … 1024 threads, each of which takes up a place of `attachMax`; default: one per core, if there is room.
+   * The maximum number of threads, from 1 to 1,024. Each thread counts toward the log's `attachMax`.
+   * @default One per core, as far as `attachMax` allows, and at least `minThreads`.
    */
   readonly maxThreads?: number | undefined;
-  /** How many tasks may wait for a thread, 0 … 1,048,576; default 65,536. */
+  /**
+   * The maximum number of tasks that wait for a thread, from 0 to 1,048,576. When the queue is full, `run`
+   * rejects with `ERR_QUEUE_FULL`.
+   * @default `65_536`
+   */
   readonly maxQueue?: number | undefined;
-  /** Threads beyond minThreads end after this long without a task, 0 … 3,600,000 ms; default 10,000. */
+  /**
+   * How long a thread beyond `minThreads` may be idle before it exits, from 0 to 3,600,000 milliseconds.
+   * @default `10_000`
+   */
   readonly idleTimeoutMs?: number | undefined;
-  /** The limits of each thread, as in Node's Worker: `{ maxOldGenerationSizeMb }`. */
+  /**
+   * The resource limits of each thread, as for Node's `Worker`, such as `{ maxOldGenerationSizeMb: 256 }`.
+   * @default Node's limits.
+   */
   readonly resourceLimits?: ResourceLimits | undefined;
-  /** Options of Node for each thread, as in Node's Worker; default: those of the process. */
+  /**
+   * The Node command-line options of each thread, as for Node's `Worker`.
+   * @default The options of the process.
+   */
   readonly execArgv?: readonly string[] | undefined;
-  /** What `process.env` is in each thread, or SHARE_ENV; default: a copy of this thread's. */
+  /**
+   * The `process.env` of each thread, as for Node's `Worker`: an object, or `SHARE_ENV`.
+   * @default A copy of this thread's environment.
+   */
   readonly env?: NodeJS.Dict<string> | typeof SHARE_ENV | undefined;
 }
 
+/** The options of {@link TangoPool.run}. */
 export interface TaskOptions {
   /**
-   * If it is aborted while the task waits, the task is not run. While the task runs, its thread is ended,
-   * whatever it is doing; a thread that is just starting is ended once it has loaded.
+   * Aborts the task, and `run` rejects with `ERR_ABORTED`. A waiting task never runs. A running task is
+   * terminated together with its thread, and `run` rejects once that thread has exited. A thread that is
+   * still starting is terminated once it has loaded.
    */
   readonly signal?: AbortSignal | undefined;
-  /** The parts of the input that are moved instead of copied, as in postMessage. */
+  /**
+   * The parts of the input that are transferred instead of copied, as for `postMessage`.
+   * @default `[]`
+   */
   readonly transferList?: readonly TransferListItem[] | undefined;
 }
 
+/** The options of {@link TangoPool.close}. */
 export interface PoolCloseOptions {
-  /** False: waiting tasks are not run, and running ones are ended. Default true: the pool waits for them. */
+  /**
+   * Whether to wait for the remaining tasks. If false, waiting tasks never run and running tasks are
+   * terminated.
+   * @default `true`
+   */
   readonly drain?: boolean | undefined;
-  /** How long the pool waits, 0 … 3,600,000 ms; then it ends the remaining tasks. Default: for ever. */
+  /**
+   * How long to wait before the remaining tasks are terminated, from 0 to 3,600,000 milliseconds.
+   * @default No limit.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -74,7 +108,11 @@ const KEYS = [
   'env',
 ];
 
-/** `room`: how many threads may still attach, for the default of maxThreads. */
+/**
+ * Validates the options and fills in the defaults.
+ *
+ * @param room How many more threads may attach. It limits the default of `maxThreads`.
+ */
 export function checkPoolOptions(options: PoolOptions, room: number) {
   checkKeys('pool', options, KEYS);
   const cores = Math.max(1, Math.min(availableParallelism(), room));
@@ -111,7 +149,7 @@ function checkExecArgv(execArgv: readonly string[]): string[] {
   return [...execArgv];
 }
 
-/** The message leaves out the values, which may be secrets. */
+/** Validates `env`. The error message omits the values, which may be secrets. */
 function checkEnv(env: Env): Env {
   const why = env === null ? 'it is null' : whyRefused({ env });
   if (why !== undefined) throw invalid('env', typeof env, `an object of strings (${why})`);
@@ -119,8 +157,8 @@ function checkEnv(env: Env): Env {
 }
 
 /**
- * Why Node refuses such threads; undefined: it does not. No thread is started: data that cannot be cloned
- * fails BEFORE that, but after the options were checked.
+ * Returns why Node rejects these Worker options, or undefined if it accepts them. No thread is started:
+ * Node validates the options first, and then fails on the `workerData`, which cannot be cloned.
  */
 function whyRefused(options: WorkerOptions): string | undefined {
   try {
@@ -147,7 +185,7 @@ function checkLimits(limits: ResourceLimits): void {
   }
 }
 
-/** Relative paths are refused: it is not clear what they would be relative to. */
+/** Returns the module's URL. Rejects a relative path, because its base would be ambiguous. */
 function checkModule(module: unknown): string {
   if (module instanceof URL) return module.href;
   if (typeof module === 'string') {

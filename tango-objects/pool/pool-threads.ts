@@ -1,4 +1,4 @@
-/** The threads of a pool. piscina starts and ends them, and each runs one task at a time. */
+/** The threads of a pool. piscina starts and terminates them, and each runs one task at a time. */
 import type { TransferListItem } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
@@ -11,14 +11,14 @@ import { apart, queueMicrotask } from '../../shared-memory/real-time.ts';
 import type { CheckedPool } from './pool-options.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
-/** A module that has not loaded by then may never do so. */
+/** How long to wait for a thread to load before terminating it anyway. A module may never finish loading. */
 const LOAD_MS_MAX = 10_000;
 /** How long tasks get to return after their jobs were aborted. */
 const ABORT_MS_MAX = 1000;
 
 /** Connects a pool with the jobs that its threads run. */
 export interface PoolJobs {
-  /** The tables that each thread of the pool joins. */
+  /** The membership tables in which each thread of the pool registers. */
   readonly pools: PoolThreadData['pools'];
   /** Releases the jobs of the pool's members. Resolves to whether one of them may be running a job. */
   stop(): Promise<boolean>;
@@ -26,33 +26,33 @@ export interface PoolJobs {
 
 type Balancer = NonNullable<ConstructorParameters<typeof Piscina>[0]>['loadBalancer'];
 
-/** A task that piscina has got. */
+/** Records where a task runs, once it has been handed to piscina. */
 interface Placed {
-  /** undefined while it has no thread. */
+  /** The id of the task's thread, or undefined until piscina has assigned a thread. */
   thread?: number;
 }
 
 export class PoolThreads {
   readonly #piscina: Piscina;
-  /** The symbol under which piscina passes the rest of a task to the balancer; symbols are not posted. */
+  /** The key under which piscina passes a task's Placed to the balancer. Symbol keys are not posted. */
   readonly #placedSymbol: symbol;
-  /** Threads that have loaded all they need. */
+  /** The ids of the threads that have finished loading. */
   readonly #loaded = new Set<number>();
   readonly stopJobs: PoolJobs['stop'];
   readonly #conditions = new Conditions();
-  /** The exits of threads that were told to end. */
+  /** One promise for each thread that is being terminated. It resolves when the thread exits. */
   readonly #ending = new Set<Promise<void>>();
-  /** Tasks under way. */
+  /** The tasks in progress, by the controller that terminates each task. */
   readonly #tasks = new Map<AbortController, Placed>();
-  /** How many threads ended by themselves. */
+  /** How many threads exited without being terminated. */
   exits = 0;
-  /** Why the last thread that failed to get ready did so. */
+  /** The error of the last thread that died before it was ready. */
   #lastError: unknown;
   #ended: Promise<void> | undefined;
 
   constructor(handle: TangoHandle, options: CheckedPool, { pools, stop }: PoolJobs) {
     this.stopJobs = stop;
-    // Loaded only now: most threads that attach to a log have no pool, and do not need it.
+    // Loaded lazily, because most threads that attach to a log have no pool.
     const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
     this.#placedSymbol = Pool.queueOptionsSymbol;
@@ -64,14 +64,14 @@ export class PoolThreads {
       ...worker,
       workerData: { handle, module, pools } satisfies PoolThreadData,
       loadBalancer: this.#balancer,
-      // A thread that waited for its next task in Atomics.wait would be unavailable to the log.
+      // By default an idle thread blocks in Atomics.wait, where it could not respond to the log.
       atomics: 'async',
-      // The pool measures for itself, including the time that a task waits for a thread.
+      // The pool records its own timings, which include the time that a task waits for a thread.
       recordTiming: false,
     });
     this.#piscina.on('message', (message: unknown) => this.#onMessage(message));
     this.#piscina.on('workerDestroy', ({ id }: { id: number }) => this.#onEnding(id));
-    // The error of a thread without a task, caused by something that an earlier one left behind.
+    // An uncaught error in an idle thread, for example from a timer that an earlier task left behind.
     this.#piscina.on('error', (error: unknown) => {
       this.exits++;
       if (this.#isDeserted) this.#lastError = error;
@@ -85,8 +85,9 @@ export class PoolThreads {
   }
 
   /**
-   * Runs a task. Rejects with ERR_ABORTED, ERR_ACTOR_EXITED (its thread has died), ERR_CLOSED (end() was
-   * called), ERR_INVALID_ARGUMENT (what cannot be posted), in each case once it does nothing any more.
+   * Runs a task. Rejects with ERR_ABORTED, ERR_ACTOR_EXITED if its thread died, ERR_CLOSED after end(), or
+   * ERR_INVALID_ARGUMENT if the input cannot be posted. It rejects only once the task can have no more
+   * effects.
    */
   async run(
     call: TaskCall,
@@ -115,7 +116,7 @@ export class PoolThreads {
       this.#conditions.look();
       forget();
     }
-    // The task finished before its thread could be ended.
+    // The signal was aborted, but the task finished before its thread could be terminated.
     throw abortedError(signal);
   }
 
@@ -126,13 +127,13 @@ export class PoolThreads {
     if (this.#ended !== undefined) return closedError();
     this.exits++;
     const text = `the thread exited in the middle of a task: task=${call.task}`;
-    // Of an uncaught error Node passes on the properties, but not the class.
+    // Node forwards the properties of an uncaught error, but not its class.
     const isOurs = cause instanceof Error && cause.name === 'TangoError';
     const details = { cause: isOurs ? TangoError.from(cause) : cause };
     return new TangoError('ERR_ACTOR_EXITED', `${text}: ${cause}`, details);
   }
 
-  /** Ends every thread, whatever it is doing; settles after their last instructions. */
+  /** Terminates all threads, even busy threads. Resolves once they have exited. */
   end(): Promise<void> {
     this.#ended ??= this.#end();
     return this.#ended;
@@ -144,7 +145,7 @@ export class PoolThreads {
     }
     if (await this.stopJobs())
       await this.#conditions.once(() => this.#tasks.size === 0, ABORT_MS_MAX);
-    // When a thread that was ended by a signal is gone, piscina starts another one, closed or not.
+    // Loop, because piscina replaces a thread that an abort has terminated, even after it was destroyed.
     do {
       let isLate = false;
       while (!isLate && (this.#ending.size > 0 || this.#allThreads().some(this.#isLoading))) {
@@ -155,7 +156,7 @@ export class PoolThreads {
     } while (this.#ending.size > 0 || this.#piscina.threads.length > 0);
   }
 
-  /** A message from a thread, or from a task that posts something of its own. */
+  /** Handles a LoadedMessage. Ignores any other message, which a task may have posted. */
   #onMessage(message: unknown): void {
     const { loaded } = (message ?? {}) as Partial<LoadedMessage>;
     if (typeof loaded !== 'number') return;
@@ -163,7 +164,7 @@ export class PoolThreads {
     this.#conditions.look();
   }
 
-  /** Called while the thread is still listed. -1: it has already exited. */
+  /** Tracks the exit of a thread that piscina is removing but still lists. `id` is -1 if it has exited. */
   #onEnding(id: number): void {
     const worker = this.#piscina.threads.find(({ threadId }) => threadId === id);
     if (worker !== undefined && id >= 0) {
@@ -171,7 +172,7 @@ export class PoolThreads {
       this.#ending.add(exited);
       void exited.then(() => this.#ending.delete(exited));
     }
-    // After piscina is done with this one, and has started another if it wants to.
+    // Deferred until piscina has removed this thread and started any replacement.
     queueMicrotask(() => {
       this.#loaded.delete(id);
       this.#stopIfDeserted();
@@ -179,7 +180,7 @@ export class PoolThreads {
     });
   }
 
-  /** The first thread that is idle. */
+  /** Assigns a task to the first idle thread, and records the thread in the task's Placed. */
   readonly #balancer: NonNullable<Balancer> = (task, workers) => {
     const free = workers.find(({ currentUsage }) => currentUsage === 0);
     if (free === undefined) return null;
@@ -194,14 +195,17 @@ export class PoolThreads {
     !this.#loaded.has(thread) && this.#allThreads().includes(thread);
 
   /**
-   * Resolves to true once those of the `threads` that still exist have loaded, or to false if that takes
-   * too long. If a thread is ended while it loads ES modules, the files that it has open stay open.
+   * Resolves to true once the `threads` that still exist have loaded, or to false after LOAD_MS_MAX.
+   * Terminating a thread while it loads ES modules would leak its open files.
    */
   #onceLoaded(threads: () => readonly number[]): Promise<boolean> {
     return this.#conditions.once(() => !threads().some(this.#isLoading), LOAD_MS_MAX, false);
   }
 
-  /** piscina does not start another thread for tasks whose thread dies before it is ready. */
+  /**
+   * True if tasks remain but no thread does. piscina does not replace a thread that dies before it is
+   * ready.
+   */
   get #isDeserted(): boolean {
     return this.#tasks.size > 0 && this.#piscina.threads.length === 0;
   }
@@ -232,13 +236,19 @@ const TRANSFER_ERRORS: ReadonlySet<unknown> = new Set([
   'ERR_MISSING_TRANSFERABLE_IN_TRANSFER_LIST',
 ]);
 
-/** postMessage failed in this thread: an error from another thread is no DOMException here. */
+/**
+ * Returns true if postMessage failed in this thread. An error from another thread is never a DOMException.
+ */
 function isNotPosted(error: unknown): boolean {
   const { code } = (error ?? {}) as { code?: unknown };
   return error instanceof DOMException || TRANSFER_ERRORS.has(code);
 }
 
 function invalidInput({ task, input }: TaskCall, cause: unknown): TangoError {
-  const error = invalid('input', input, `cloneable, with transferList what it moves (${task})`);
+  const error = invalid(
+    'input',
+    input,
+    `cloneable, with any transferred objects in transferList (${task})`,
+  );
   return new TangoError('ERR_INVALID_ARGUMENT', `${error.message}: ${cause}`, { cause });
 }

@@ -1,4 +1,4 @@
-/** What a thread of a pool does: attaches to the log, loads the module of tasks, runs them. */
+/** The code of a pool thread: it attaches to the log, loads the task module and runs tasks. */
 import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { nearestWord, show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -10,15 +10,21 @@ import { Tango } from '../tango.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 import { plainError, whyNotCloneable } from './task-error.ts';
 
-/** A thread that was ended holds its place until the owner has noticed. */
+/**
+ * How long to retry attaching. A terminated thread counts toward `attachMax` until the owner notices its
+ * exit.
+ */
 const ATTACH_MS_MAX = 2000;
 const ATTACH_PAUSE_MS = 10;
 
 const { handle, module, pools } = workerData as PoolThreadData;
 
-/** Lasts as long as its thread: the next task needs it, too. */
+/** The Tango that tasks receive. All tasks of a thread share it, so a task must not close it. */
 class TaskTango extends Tango {
-  /** Call before the first task. If the pool is already closing, the thread takes no jobs. */
+  /**
+   * Registers this thread in its pools, before the first task. If a pool is closing, the thread takes no
+   * jobs.
+   */
   async join(): Promise<this> {
     const { link, client } = this.world;
     if (!joinPools(pools, link.thread, client.incarnation)) {
@@ -46,7 +52,7 @@ type Exports = Readonly<Record<string, unknown>>;
 
 let attached: Promise<Tango> | undefined;
 
-/** If it fails, the next task tries again. */
+/** Attaches to the log once. If attaching fails, the next task tries again. */
 function attach(): Promise<Tango> {
   attached ??= attachWhenThereIsRoom().catch((error: unknown) => {
     attached = undefined;
@@ -91,18 +97,21 @@ function taskOf(exports: Exports, name: string): Task {
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: task=${show(name)}${hint}`);
 }
 
-/** Settles once all calls of the task, awaited or not, are in the log: its thread may be ended then. */
+/**
+ * Runs a task, then waits until all its calls, awaited or not, are in the log. After that the thread can be
+ * terminated safely.
+ */
 async function settled(tango: Tango, run: () => unknown): Promise<unknown> {
   try {
     return await run();
   } finally {
     await tango.settled().catch(() => {});
-    // In between Node ends the thread for an uncaught error: the task is not done then.
+    // Wait one tick, so that an unhandled rejection kills the thread before the task is reported as done.
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-/** Never rejects: an error would lose class and code on the way. */
+/** Runs a task and returns its outcome. Never rejects, because a posted error loses its class and code. */
 export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
   let began = performance.now();
   try {
@@ -113,7 +122,7 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
     const ms = performance.now() - began;
     const cause = whyNotCloneable(value);
     if (cause === undefined) return { value, ms };
-    // If this were posted, it would end the thread.
+    // Posting a value that cannot be cloned would kill the thread.
     const text = `what a task returns must be cloneable: task=${task}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   } catch (error) {
@@ -121,7 +130,9 @@ export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
   }
 }
 
-/** Before the first task: what fails here is told to every task. */
+/**
+ * Attaches and loads the module before the first task. Errors are ignored here, and reported by each task.
+ */
 export async function loadTasks(): Promise<void> {
   attach().catch(() => {});
   await load().catch(() => {});

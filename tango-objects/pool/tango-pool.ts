@@ -18,41 +18,61 @@ import type { TaskOutcome } from './task-call.ts';
 import { errorFrom } from './task-error.ts';
 import type { TaskArguments, TaskModule, TaskName, TaskResult } from './task-types.ts';
 
-/** In milliseconds, to three digits. All are 0 if there was no task. */
+/**
+ * A distribution of task times, in milliseconds with three significant digits. All fields are 0 before the
+ * first task.
+ */
 export interface TaskTimes {
+  /** The number of tasks measured. */
   readonly count: number;
+  /** The mean time. */
   readonly mean: number;
+  /** The median time. */
   readonly p50: number;
+  /** The 90th percentile. */
   readonly p90: number;
+  /** The 99th percentile. */
   readonly p99: number;
+  /** The longest time. */
   readonly max: number;
 }
 
+/** The result of {@link TangoPool.stats}. */
 export interface PoolStats {
-  /** How many threads there are, including those that are starting. */
+  /** The number of threads, including threads that are starting. */
   readonly threads: number;
+  /** The number of running tasks. */
   readonly running: number;
+  /** The number of tasks that are waiting for a thread. */
   readonly waiting: number;
-  /** How many tasks have returned. */
+  /** The number of tasks that have returned. */
   readonly completed: number;
-  /** How many calls failed: refused, thrown, aborted, or dead with their threads. */
+  /**
+   * The number of tasks that threw, were aborted, were rejected by a full queue, or died with their thread.
+   */
   readonly failed: number;
-  /** How many threads died during a task, or of an uncaught error. */
+  /** The number of threads that died, either during a task or from an uncaught error. */
   readonly exits: number;
-  /** For tasks that have returned or thrown: how long they ran in their threads. */
+  /** How long tasks ran in their threads. Covers the tasks that returned or threw. */
   readonly runMs: TaskTimes;
-  /** For the same tasks: the time until the answer arrived without runMs, such as waiting for a thread. */
+  /**
+   * The rest of the time until `run` settled, mainly the wait for a thread. Covers the same tasks as
+   * `runMs`.
+   */
   readonly waitMs: TaskTimes;
 }
 
+/**
+ * A pool of worker threads that are attached to the log and run the functions of a module. Create it with
+ * `tango.pool(options)`. Tasks keep the process alive, but idle threads do not. Closing the log closes its
+ * pools. See docs/guides/pools.md for an example.
+ */
 export class TangoPool<M = TaskModule> implements AsyncDisposable {
   readonly #threads: PoolThreads;
-  /**
-   * Not piscina's own queue: that leaves out tasks with a signal when it counts, and may change the order.
-   */
+  /** The task queue. piscina's own queue does not count tasks that have a signal, and may reorder tasks. */
   readonly #line: WaitingLine;
   readonly #maxQueue: number;
-  /** Asked whenever a task has begun or ended, or waits no more. */
+  /** The waits of onceBelow() and drained(). Checked whenever a task starts, ends or leaves the queue. */
   readonly #conditions = new Conditions();
   readonly #runTimes = newHistogram();
   readonly #waitTimes = newHistogram();
@@ -60,10 +80,10 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   #completed = 0;
   #failed = 0;
   #closing: Promise<void> | undefined;
-  /** The most threads that it may have. */
+  /** The maximum number of threads. */
   readonly maxThreads: number;
 
-  /** @internal Use `tango.pool()`. `onClosed` is called when its last thread has ended. */
+  /** @internal Use `tango.pool()`. `onClosed` is called when the last thread has exited. */
   constructor(handle: TangoHandle, options: CheckedPool, onClosed: () => void, jobs: PoolJobs) {
     const { maxThreads, maxQueue } = options;
     this.#threads = new PoolThreads(handle, options, jobs);
@@ -74,19 +94,28 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   }
 
   /**
-   * Runs `task`, a function that the module exports, with `input` in a thread of the pool, and resolves to
-   * what it returns. Each thread runs one task at a time, first come, first served. Input and result are
-   * copied as by postMessage; the input is copied when the task begins. Rejects with what the task throws:
-   * a TangoError with its code and fields, any other error with its name, message, stack, cause and
-   * properties. Also rejects with ERR_INVALID_ARGUMENT (no such task, and nothing was run; a module that
-   * does not load; something that cannot be cloned), ERR_QUEUE_FULL (not run), ERR_ABORTED,
-   * ERR_ACTOR_EXITED (its thread has died), ERR_TOO_MANY_THREADS (no room to attach), ERR_CLOSED.
+   * Runs a task in a thread of the pool, and resolves to its result. The arguments after the task's name
+   * are its input and the {@link TaskOptions}.
    *
-   * Once the task has returned or thrown, the pool waits for every call that the task has made on the log,
-   * awaited there or not: their changes are in the log when this settles. If one of them fails and the task
-   * does not catch the error, that is an unhandled rejection as anywhere in Node: it ends the thread, and
-   * this rejects with ERR_ACTOR_EXITED, with the error as its cause. If a task is ended, what it had changed
-   * before remains, and what was under way is either in the log or not; the task does nothing more.
+   * Each thread runs one task at a time, and tasks start in the order of the calls. The input and the
+   * result are copied as by `postMessage`. The input is copied when the task starts.
+   *
+   * If the task throws, the call rejects with that error: a `TangoError` retains its code and fields, and
+   * any other error retains its name, message, stack, cause and properties.
+   *
+   * All changes that the task made, awaited or not, are in the log when the call settles. If a change fails
+   * and the task does not catch the error, the unhandled rejection kills the thread. If a task is
+   * terminated, its earlier changes remain, and a change in progress is in the log either completely or not
+   * at all.
+   *
+   * @param task The name of a function that the module exports.
+   * @throws `ERR_INVALID_ARGUMENT` if the module does not load or has no such task, or if the input or the
+   *   result cannot be cloned.
+   * @throws `ERR_QUEUE_FULL` if `maxQueue` tasks are already waiting. The task has not run.
+   * @throws `ERR_ABORTED` if `signal` is aborted.
+   * @throws `ERR_ACTOR_EXITED` if the task's thread dies. An uncaught error is the `cause`.
+   * @throws `ERR_TOO_MANY_THREADS` if the thread cannot attach because `attachMax` is reached.
+   * @throws `ERR_CLOSED` if the pool or the log is closed.
    */
   run<K extends TaskName<M>>(
     task: K,
@@ -97,8 +126,10 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   }
 
   /**
-   * Resolves once fewer than `waiting` tasks wait for a thread: back-pressure for callers that submit many
-   * tasks. With a limit of at most `maxQueue`, a single producer is never refused.
+   * Resolves once fewer than `waiting` tasks are waiting for a thread. Await it before each `run` for
+   * back-pressure: if `waiting` is at most `maxQueue`, a single producer never gets `ERR_QUEUE_FULL`.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `waiting` is not a positive integer.
    */
   onceBelow(waiting: number): Promise<void> {
     return runInTurns(async () => {
@@ -114,7 +145,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     });
   }
 
-  /** Counters since the pool was made. Never blocks, also after close(). */
+  /** Returns the pool's current load, and its totals since it was created. Also works after `close()`. */
   stats(): PoolStats {
     return {
       threads: this.#threads.count,
@@ -129,9 +160,11 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   }
 
   /**
-   * Refuses further tasks (ERR_CLOSED), waits for those that run or wait unless `drain` is false, then ends
-   * the threads. Resolves after their last instructions. A second call with less patience shortens the
-   * first one.
+   * Closes the pool, and resolves once its threads have exited. New tasks are rejected with `ERR_CLOSED`.
+   *
+   * By default the call waits for the running and waiting tasks. With `drain: false`, or after `timeoutMs`,
+   * the remaining tasks are terminated and reject with `ERR_CLOSED`. Tasks that are running jobs first get
+   * one more second to return. A second call with a shorter limit also shortens the first call's wait.
    */
   close(options: PoolCloseOptions = {}): Promise<void> {
     return runInTurns(async () => {
@@ -155,6 +188,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     return this.#threads.stopJobs();
   }
 
+  /** Closes the pool at the end of an `await using` block, after its tasks have finished. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -185,7 +219,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   async #runInTurn(...run: Parameters<PoolThreads['run']>): Promise<TaskOutcome> {
     const { taken, length } = this.#line;
     if (taken === this.maxThreads && length >= this.#maxQueue) {
-      const text = `the pool runs ${taken} tasks and ${this.#maxQueue} may wait`;
+      const text = `all ${taken} threads of the pool are busy and its queue is full`;
       throw new TangoError('ERR_QUEUE_FULL', `${text}: maxQueue=${this.#maxQueue}`);
     }
     const [, , signal] = run;
@@ -203,7 +237,7 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     this.#onClosed();
   }
 
-  /** The remaining tasks end with ERR_CLOSED. */
+  /** Terminates the remaining tasks, which reject with ERR_CLOSED. */
   #stop(): void {
     this.#line.refuseAll(closedError());
     void this.#threads.end();

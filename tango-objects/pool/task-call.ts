@@ -1,18 +1,18 @@
-/** What the pool and its threads say to each other: each side imports this file, and not the other side. */
+/** The messages between a pool and its threads. Both sides import this file, so neither imports the other. */
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import type { PoolMembers } from '../../shared-memory/pool-members.ts';
 import type { PlainError } from './task-error.ts';
 
-/** What a thread of the pool starts with. */
+/** The `workerData` of a pool thread. */
 export interface PoolThreadData {
   readonly handle: TangoHandle;
-  /** Address of the module of tasks. */
+  /** The URL of the task module. */
   readonly module: string;
-  /** The thread's pool, and the pools whose threads have created it. */
+  /** The thread's pool, and the enclosing pools if a pool thread created that pool. */
   readonly pools: readonly PoolMembers[];
 }
 
-/** Sent by a thread that has loaded all it needs. */
+/** Sent by a thread once it has finished loading. */
 export interface LoadedMessage {
   /** The thread's id. */
   readonly loaded: number;

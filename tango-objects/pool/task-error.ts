@@ -1,6 +1,6 @@
 /**
- * Errors that cross threads. Of an error, structured clone keeps the message, the stack and one of six
- * names; custom classes, codes and all other properties are lost. So errors travel as plain data.
+ * Converts errors to plain data and back, so that they can cross threads. Structured clone retains only an
+ * error's message, its stack and one of six names, and loses custom classes, codes and other properties.
  */
 
 import { show } from '../../common/arguments.ts';
@@ -16,15 +16,15 @@ export type PlainError =
       readonly cause?: PlainError;
       /** The errors of an AggregateError. */
       readonly errors?: readonly PlainError[];
-      /** Its own properties, such as `code`. */
+      /** The error's own properties, such as `code`. */
       readonly fields: Readonly<Record<string, unknown>>;
     }
   | { readonly kind: 'value'; readonly value: unknown };
 
-/** A chain of causes may be circular. */
+/** The depth limit for causes, which may form a cycle. */
 const CAUSES_MAX = 8;
 
-/** Whatever was thrown, as data that can be cloned. */
+/** Converts any thrown value to data that can be cloned. */
 export function plainError(thrown: unknown, depth = 0): PlainError {
   if (!(thrown instanceof Error) || depth > CAUSES_MAX) {
     return { kind: 'value', value: cloneableOr(thrown) };
@@ -51,12 +51,12 @@ function fieldsOf(error: Error): Record<string, unknown> {
   return Object.fromEntries(fields.map(([name, value]) => [name, cloneableOr(value)]));
 }
 
-/** A string that shows the value, if it cannot be cloned. */
+/** Returns the value if it can be cloned, and otherwise a string that describes it. */
 function cloneableOr(value: unknown): unknown {
   return whyNotCloneable(value) === undefined ? value : show(value);
 }
 
-/** The error that cloning the value would throw; undefined: it can be cloned. */
+/** Returns the error that cloning the value would throw, or undefined if the value can be cloned. */
 export function whyNotCloneable(value: unknown): unknown {
   if (value === null || (typeof value !== 'object' && typeof value !== 'function')) {
     return typeof value === 'symbol' ? new TypeError('a symbol cannot be cloned') : undefined;
@@ -87,7 +87,7 @@ export function errorFrom(plain: PlainError): unknown {
   return Object.assign(error, fields);
 }
 
-/** Like the properties of errors: not enumerable. */
+/** Defines a non-enumerable property, like the built-in properties of an error. */
 function hidden(error: Error, name: string, value: unknown): void {
   Object.defineProperty(error, name, { value, writable: true, configurable: true });
 }

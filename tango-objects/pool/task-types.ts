@@ -1,16 +1,22 @@
-/** What a module of tasks looks like to the compiler: names, inputs and results of its functions. */
+/** Types that derive the names, inputs and results of tasks from the type of a task module. */
 import type { Tango } from '../../runtime/tango.ts';
 
-/** Runs in a thread of the pool, with its log. Input and result cross threads as with `postMessage`. */
+/** A function that runs in a pool thread. Its input and result are copied as by `postMessage`. */
 type Task = BothWays<[tango: Tango, input: never]>;
 
-/** Compares parameters as those of methods are: of the Tango that tasks take, only the base is known here. */
+/**
+ * A function type whose parameters are bivariant, like a method's. Tasks declare the public Tango class,
+ * but this file can import only its base class.
+ */
 type BothWays<Parameters extends unknown[]> = { call(...parameters: Parameters): unknown }['call'];
 
-/** A module whose types are not known: any name, unknown results. */
+/**
+ * The type of a task module whose exports are unknown: any task name is accepted, and results are
+ * `unknown`. For checked types, use `tango.pool<typeof import('./tasks.js')>(…)`.
+ */
 export type TaskModule = Readonly<Record<string, BothWays<[tango: Tango, input?: unknown]>>>;
 
-/** Names of the functions that a module exports and that are tasks. */
+/** The names of the module's exports that are tasks. */
 export type TaskName<M> = { [K in keyof M]: M[K] extends Task ? K : never }[keyof M] & string;
 
 /** The arguments after the name of a task: its input, if it has one, and options. */

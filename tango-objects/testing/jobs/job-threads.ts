@@ -1,4 +1,4 @@
-/** For tests: threads that hold jobs in various ways, and a pool task that does the same. */
+/** Test helpers: worker threads and pool tasks that run jobs with various behaviours. */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, type Job, type Tango, type TangoHandle } from 'tangolog';
@@ -22,7 +22,10 @@ export interface ThreadOrder {
   readonly concurrency: number;
 }
 
-/** Its messages are `begun`, the code of each abort, and `ended` once work() has resolved. */
+/**
+ * A worker thread that runs jobs. It posts `begun`, the code of each abort, and `ended` once work()
+ * resolves.
+ */
 export class JobThread {
   readonly worker: Worker;
   readonly messages: string[] = [];
@@ -42,7 +45,9 @@ export class JobThread {
   }
 }
 
-/** As a task of a pool: sets `begun[0]` in each job, and returns the codes with which jobs were aborted. */
+/**
+ * A pool task that works on jobs. Each job sets `begun[0]`. Returns the codes with which jobs were aborted.
+ */
 export async function workInPool(tango: Tango, begun: Int32Array): Promise<string[]> {
   const codes: string[] = [];
   const report = (message: string): void => {
@@ -53,12 +58,12 @@ export async function workInPool(tango: Tango, begun: Int32Array): Promise<strin
   return codes;
 }
 
-/** As a task of a pool: runs workInPool in a pool of its own. */
+/** A pool task that runs workInPool in a nested pool. */
 export function workInNestedPool(tango: Tango, begun: Int32Array): Promise<unknown> {
   return tango.pool({ module: new URL(import.meta.url), maxThreads: 1 }).run('workInPool', begun);
 }
 
-/** As a task of a pool. */
+/** A pool task that never returns. */
 export async function waitForever(): Promise<never> {
   for (;;) await rest(LATEST_MS);
 }

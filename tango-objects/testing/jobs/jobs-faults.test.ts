@@ -1,4 +1,7 @@
-/** Jobs that are deleted, crash their threads, throw late, or meet a clock that jumps or a slow disk. */
+/**
+ * Tests jobs that are deleted, crash their threads, throw after finishing, or face clock jumps or a slow
+ * disk.
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -71,7 +74,7 @@ test('a busy thread aborts a job that is deleted, deleted in a transaction, or d
   assert.equal(codes, ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED', 'ERR_DROPPED']);
 });
 
-test('a function that subscribes to its signal after a deletion hears the abort', async () => {
+test('a function that subscribes to its signal after a deletion receives the abort', async () => {
   const tango = await logs.open();
   const [jobs, its] = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
   await jobs.add('x');
@@ -186,7 +189,7 @@ longTest('a thread keeps its job when it loses its session', async () => {
   );
 });
 
-test('a job that ends its thread fails alone, also beside the jobs of other objects', async () => {
+test('only the job that kills its thread fails, even beside the jobs of other objects', async () => {
   const tango = await logs.openWithThreads();
   const all = [await tango.jobs('one'), await tango.jobs('other')];
   await all[0].add('exits', { retries: 0 });
@@ -335,7 +338,7 @@ test('an error after the finish is listed and published, and the job does not ru
   );
 });
 
-test("a 'commit' object in a 'later' log starts and ends jobs only on the disk", async () => {
+test("a 'commit' object in a 'later' log starts and finishes jobs only once that is durable", async () => {
   const tango = await logs.openKept('later');
   const jobs = await tango.jobs('jobs', { durability: 'commit' });
   const { sequencer } = new LogMemory(tango.handle.buffers);
@@ -358,7 +361,7 @@ test("a 'commit' object in a 'later' log starts and ends jobs only on the disk",
   assert.equal(lags, Array(9).fill(0));
 });
 
-test('work() rejects if the disk fails before the result of a job is on it', async () => {
+test("work() rejects if the disk fails before a job's result is durable", async () => {
   const { directory } = await places.newLog('on disk');
   const tango = await logs.openWithThreads({ directory });
   const jobs = await tango.jobs('jobs');

@@ -1,4 +1,7 @@
-/** An orderly stop costs no job an attempt, and aborts every running job. A crash still costs an attempt. */
+/**
+ * Tests that an orderly stop aborts every running job without costing an attempt, whereas a crash costs
+ * one.
+ */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
@@ -28,7 +31,7 @@ test.after.each(async () => {
 });
 test.after(() => places.close());
 
-/** Adds jobs without retries from a client of its own, so that the owner does not have the object open. */
+/** Adds jobs without retries through a separate client, so that the owner does not have the object open. */
 async function add(tango: Tango, behaviours: readonly Behaviour[], name = 'jobs'): Promise<void> {
   const client = await logs.attach(tango);
   const jobs = await client.jobs(name);
@@ -43,7 +46,7 @@ async function start(tango: Tango, count = 1, names = ['jobs']): Promise<JobThre
   return thread;
 }
 
-/** Once no job is running: the attempts of the waiting jobs, and how many jobs have failed. */
+/** Waits until no job is running. Returns the attempts of the waiting jobs and the number of failed jobs. */
 async function outcome(tango: Tango, name = 'jobs'): Promise<[attempts: number[], failed: number]> {
   await tango.sync();
   const jobs = await tango.jobs(name);
@@ -79,7 +82,7 @@ for (const [name, place, more] of STORES) {
   });
 
   longTest(
-    `the owner's close costs nothing while other clients are taking jobs, ${name}`,
+    `the owner's close costs no attempt while other clients are taking jobs, ${name}`,
     async () => {
       const options = { ...(await places.newLog(place)), ...more };
       for (let round = 0; round < 4; round++) {
@@ -200,7 +203,7 @@ test('closing the log costs no attempt to a job that awaits a task of a pool', a
 });
 
 for (const stop of ['close', 'owner close'] as const) {
-  test(`a function that runs on after finish() gets its signal: ${stop}`, async () => {
+  test(`a function that continues after finish() is still aborted: ${stop}`, async () => {
     const tango = await logs.open();
     const client = await logs.attach(tango);
     const jobs = await client.jobs('jobs');

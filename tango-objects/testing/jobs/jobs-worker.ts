@@ -1,11 +1,14 @@
-/** For tests: a thread that works on jobs until it is told to stop, or killed. */
+/** A test worker that runs jobs until it receives a message or is terminated. */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 
 export interface JobsOrder {
   readonly handle: TangoHandle;
-  /** 'count': adds one under the job's key in the transaction that finishes it; 'hold': never ends. */
+  /**
+   * 'count' increments the job's key in a map, in the transaction that finishes the job. 'hold' never
+   * finishes.
+   */
   readonly what: 'count' | 'hold';
   readonly concurrency: number;
 }

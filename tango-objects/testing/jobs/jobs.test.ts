@@ -1,4 +1,6 @@
-/** Threads that work on jobs, and what becomes of the jobs when they fail, end or are killed. */
+/**
+ * Tests threads that work on jobs, and what happens to the jobs when the threads fail, exit or are killed.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +39,7 @@ async function start(tango: Tango, what: JobsOrder['what'], concurrency = 4): Pr
   return worker;
 }
 
-/** Works in this thread until `done`; resolves once that has ended. */
+/** Works on jobs in this thread until `done` resolves, then waits for work() to end. */
 async function workUntil<T>(
   jobs: TangoJobs<T>,
   run: (job: Job<T>) => unknown,
@@ -59,7 +61,7 @@ const isEmpty = (jobs: Pick<TangoJobs, 'stats'>) => (): true | undefined => {
 };
 
 for (const link of LINKS) {
-  suiteOf(`a job is done in the transaction that finishes it: ${link}`, async () => {
+  suiteOf(`a job's changes commit with the transaction that finishes it: ${link}`, async () => {
     const tango = await logs.open({ link });
     const jobs = await tango.jobs<number>('jobs');
     const sums = await tango.map<string, number>('sums');
@@ -125,7 +127,7 @@ suiteOf(
   },
 );
 
-suiteOf('a thread that gets no job looks at the signal again', async () => {
+suiteOf('a worker that loses the race for a job checks its signal again', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const [jobs, its] = [await tango.jobs<number>('jobs'), await other.jobs<number>('jobs')];
@@ -138,7 +140,7 @@ suiteOf('a thread that gets no job looks at the signal again', async () => {
   }
 });
 
-suiteOf('anything may be thrown', async () => {
+suiteOf('a job may throw any value', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs<string>('jobs');
   await jobs.add('x', { retries: 0 });
@@ -149,7 +151,7 @@ suiteOf('anything may be thrown', async () => {
   assert.is(jobs.list('failed')[0].error, 'an error without a text');
 });
 
-suiteOf('the jobs of a killed thread are for the next one', async () => {
+suiteOf('another thread takes over the jobs of a killed thread', async () => {
   const tango = await logs.openWithThreads();
   const jobs = await tango.jobs<string>('jobs');
   await jobs.add('x', { key: 'k', backoffMs: 1 });
@@ -163,7 +165,7 @@ suiteOf('the jobs of a killed thread are for the next one', async () => {
   assert.is(attempt, 2);
 });
 
-suiteOf('close gives jobs back, and drain waits for them', async () => {
+suiteOf('close() releases running jobs, and drain() waits for them', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const [jobs, its] = [await tango.jobs<string>('jobs'), await other.jobs<string>('jobs')];
@@ -199,7 +201,7 @@ suiteOf('close gives jobs back, and drain waits for them', async () => {
   await idle;
 });
 
-suiteOf('jobs outlive their process', async () => {
+suiteOf('jobs survive a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-jobs-'));
   try {
     const before = await logs.openWithThreads({ directory });
@@ -224,7 +226,7 @@ suiteOf('jobs outlive their process', async () => {
   }
 });
 
-suiteOf(`every job takes effect once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {
+suiteOf(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {
   const tango = await logs.openWithThreads();
   const jobs = await tango.jobs<string>('jobs');
   const done = await tango.map<string, number>('done');
@@ -251,7 +253,7 @@ suiteOf(`every job takes effect once, KILLS=${KILLS} JOBS=${JOBS}`, async () => 
   );
 });
 
-suiteOf('bad input is refused before anything is changed', async () => {
+suiteOf('rejects invalid arguments before appending anything', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs<unknown>('jobs');
   const bad: (() => unknown)[] = [

@@ -1,4 +1,4 @@
-/** Makes some changes and one conflict, then blocks for good without a turn of its event loop. */
+/** Makes some changes and causes one conflict, then blocks forever without yielding to its event loop. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach } from '../../tango.ts';
 

@@ -1,4 +1,7 @@
-/** Figures are current, whichever thread did the work, and those of several logs can be served together. */
+/**
+ * Tests that metrics are current whichever thread did the work, and that the metrics of several logs can be
+ * merged.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -49,7 +52,7 @@ class Probe extends TangoObject {
   protected restore(): void {}
 }
 
-metrics('counters have the work of a thread that blocks, and is then killed', async () => {
+metrics('counters include the work of a thread that blocks and is then killed', async () => {
   const tango = await logs.openWithThreads({});
   const file = new URL(`./metrics-worker${extname(import.meta.url)}`, import.meta.url);
   const worker = new Worker(file, { workerData: tango.handle });
@@ -71,44 +74,50 @@ metrics('counters have the work of a thread that blocks, and is then killed', as
 });
 
 for (const compaction of [undefined, false] as const) {
-  metrics(`sizes follow another thread, and write nothing: compaction=${compaction}`, async () => {
-    const tango = await logs.open({ compaction });
-    const other = await logs.attach(tango);
-    await fill(other);
-    const tail = tango.log.tailSync();
-    await shows(tango, 1);
-    assert.ok((await tango.objects())[0].bytes > MEGABYTE);
-    assert.is(tango.log.tailSync(), tail);
-    await other.checkpoint();
-    await (await other.map('map')).clear();
-    await shows(tango, 0);
-    assert.ok((await tango.objects())[0].bytes < 100);
-    await fill(other);
-    await until('stats() has it', () => tango.stats().states.bytes > MEGABYTE);
-    await other.drop('map');
-    await other.close();
-    await until('stats() has the drop', () => tango.stats().memory.used < MEGABYTE / 10);
-  });
+  metrics(
+    `sizes reflect another thread's changes without an append: compaction=${compaction}`,
+    async () => {
+      const tango = await logs.open({ compaction });
+      const other = await logs.attach(tango);
+      await fill(other);
+      const tail = tango.log.tailSync();
+      await shows(tango, 1);
+      assert.ok((await tango.objects())[0].bytes > MEGABYTE);
+      assert.is(tango.log.tailSync(), tail);
+      await other.checkpoint();
+      await (await other.map('map')).clear();
+      await shows(tango, 0);
+      assert.ok((await tango.objects())[0].bytes < 100);
+      await fill(other);
+      await until('stats() includes the data', () => tango.stats().states.bytes > MEGABYTE);
+      await other.drop('map');
+      await other.close();
+      await until('stats() reflects the drop', () => tango.stats().memory.used < MEGABYTE / 10);
+    },
+  );
 }
 
-metrics('the first scrape after a restart has the data, with or without a checkpoint', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-metrics-'));
-  try {
-    const first = await logs.openWithThreads({ directory, durability: 'later' });
-    await fill(first);
-    await first.close();
-    for (let round = 0; round < 2; round++) {
-      const tango = await logs.openWithThreads({ directory });
-      assert.ok(gauge(tango, 'memory_used_bytes') > MEGABYTE);
-      await shows(tango, 1);
-      await tango.forget(await tango.checkpoint());
-      await tango.close();
+metrics(
+  'the first scrape after a restart includes the data, with or without a checkpoint',
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-metrics-'));
+    try {
+      const first = await logs.openWithThreads({ directory, durability: 'later' });
+      await fill(first);
+      await first.close();
+      for (let round = 0; round < 2; round++) {
+        const tango = await logs.openWithThreads({ directory });
+        assert.ok(gauge(tango, 'memory_used_bytes') > MEGABYTE);
+        await shows(tango, 1);
+        await tango.forget(await tango.checkpoint());
+        await tango.close();
+      }
+    } finally {
+      await logs.close();
+      rmSync(directory, { recursive: true });
     }
-  } finally {
-    await logs.close();
-    rmSync(directory, { recursive: true });
-  }
-});
+  },
+);
 
 metrics('states are measured once after a change, and only if their size is read', async () => {
   const tango = await logs.open();
@@ -167,15 +176,18 @@ metrics('measuring disturbs neither checkpoints nor close()', async () => {
   assert.is(tango.stats().busy, 0);
 });
 
-metrics('the first reading has the data, also if another thread appends meanwhile', async () => {
-  const tango = await logs.open();
-  await fill(tango);
-  const stats = (await logs.attach(tango)).stats();
-  tango.log.appendSync(new Uint8Array(1));
-  assert.ok(stats.memory.used >= MEGABYTE);
-});
+metrics(
+  'the first reading includes the data, even if another thread appends meanwhile',
+  async () => {
+    const tango = await logs.open();
+    await fill(tango);
+    const stats = (await logs.attach(tango)).stats();
+    tango.log.appendSync(new Uint8Array(1));
+    assert.ok(stats.memory.used >= MEGABYTE);
+  },
+);
 
-metrics('a measurement gives way to a checkpoint of its thread', async () => {
+metrics('a measurement yields to a checkpoint in its thread', async () => {
   const tango = await logs.open();
   const map = await tango.map('map');
   await tango.transact(() => {
@@ -187,7 +199,7 @@ metrics('a measurement gives way to a checkpoint of its thread', async () => {
   assert.is(await measured, undefined);
 });
 
-metrics('two logs are served together, each metric as one group', async () => {
+metrics('mergeMetrics groups the samples of two logs by metric', async () => {
   const [one, other] = [await logs.open(), await logs.open()];
   for (const tango of [one, other]) await tango.jobs('a} "b"\n');
   const text = mergeMetrics(
@@ -214,7 +226,7 @@ metrics('two logs are served together, each metric as one group', async () => {
   assert.ok(lines.every((line) => line.startsWith('#') || line.includes('{log="')));
 });
 
-metrics('bad labels, and logs with the same labels, are refused', async () => {
+metrics('rejects invalid labels, and logs with identical labels', async () => {
   const tango = await logs.open();
   const names = ['', '1a', 'a-b', 'a\n', 'é', '__a', 'object', 'class', 'state', 'le', 'quantile'];
   const allLabels = [

@@ -1,4 +1,4 @@
-/** objects(), export(), metrics(), events, and the objects on the dashboard, as a program sees them. */
+/** Tests objects(), export(), metrics(), diagnostics events and the dashboard's object panels. */
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
@@ -52,9 +52,12 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
   return [tango, await logs.attach(tango)];
 }
 
-/** `other` has views of its own; over etcd it is another process. The short run has the first place. */
+/**
+ * Registers a test for logs in memory, on disk and over etcd. The short run uses only memory. `other` is a
+ * second client with its own views; over etcd it acts as another process.
+ */
 function everywhere(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
-  // On disk and over etcd the links take turns from case to case.
+  // On disk and over etcd, consecutive tests alternate between the two links.
   const kept = ++placed % 2 === 0 ? 'direct' : 'mailbox';
   for (const place of ['memory', 'disk', ...(ETCD_VERSION === undefined ? [] : ['etcd'])]) {
     for (const link of ['direct', 'mailbox'] as const) {
@@ -84,7 +87,7 @@ async function parsed(lines: AsyncIterable<string>): Promise<Record<string, unkn
   return all;
 }
 
-/** Of a stream, its first event. `words`: without the markup. */
+/** Fetches a page, or the first event of a stream. `words` is the text without markup. */
 async function fetched(url: string) {
   const [response] = (await once(get(url, { agent: false }), 'response')) as [IncomingMessage];
   let text = '';
@@ -99,7 +102,7 @@ function shows(url: string, words: RegExp): Promise<void> {
   return until(`${words} is shown`, async () => words.test((await fetched(url)).words));
 }
 
-/** Leaves `mail` with a job that has failed twice, and one that waits. */
+/** Leaves the jobs object `mail` with one job that has failed twice and one waiting job. */
 async function failJob(tango: Tango, error: Error): Promise<void> {
   const mail = await tango.jobs('mail');
   await mail.add('private data', { key: 'private key', retries: 1, backoffMs: 1 });
@@ -119,7 +122,7 @@ async function startWorker(tango: Tango, what: 'hold' | 'count'): Promise<Worker
   return worker;
 }
 
-everywhere('objects() and metrics() have what other threads did', async (tango, other) => {
+everywhere('objects() and metrics() reflect the changes of other threads', async (tango, other) => {
   const [checkpoints, failures] = [heard('checkpoint'), heard('job-failed')];
   await tango.map('a"\\\n');
   await (await other.map('a"\\\n')).set(1, 'x'.repeat(1000));
@@ -165,7 +168,7 @@ everywhere('objects() and metrics() have what other threads did', async (tango, 
   }
 });
 
-cases('metrics() has the 100 largest objects', async () => {
+cases('metrics() reports the 100 largest objects', async () => {
   const tango = await logs.open();
   for (let i = 0; i < 100; i++) await tango.set(`empty ${i}`);
   await (await tango.queue('queue')).push(1);
@@ -176,7 +179,7 @@ cases('metrics() has the 100 largest objects', async () => {
   assert.is(lines[1], '{object="queue",class="queue"} 1');
 });
 
-everywhere('an export is of one moment, and holds nothing in the log', async (tango, other) => {
+everywhere('an export is a snapshot, and does not prevent trimming', async (tango, other) => {
   const plain = await other.map('plain');
   const inLog = await other.map('in log', { values: 'log' });
   await Promise.all([plain.set('k', 1n), inLog.set('k', 'old'), inLog.set('l', 'older')]);
@@ -197,47 +200,53 @@ everywhere('an export is of one moment, and holds nothing in the log', async (ta
 });
 
 if (IS_LONG) {
-  everywhere('an export has whole transactions while threads are killed', async (tango, other) => {
-    const jobs = await other.jobs('jobs');
-    for (let added = 300; added <= 600; added += 300) {
-      const worker = await startWorker(other, 'count');
-      await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
-      const trim = async (): Promise<void> => other.forget(await other.checkpoint());
-      for (const meanwhile of [trim, () => worker.terminate()]) {
-        const [lines] = await Promise.all([parsed(tango.export()), meanwhile()]);
-        // Each key is a job, or is done.
-        const keys = lines.flatMap(({ key }) => key ?? []);
-        assert.equal([keys.length, new Set(keys).size], [added, added]);
+  everywhere(
+    'an export contains only whole transactions while threads are killed',
+    async (tango, other) => {
+      const jobs = await other.jobs('jobs');
+      for (let added = 300; added <= 600; added += 300) {
+        const worker = await startWorker(other, 'count');
+        await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
+        const trim = async (): Promise<void> => other.forget(await other.checkpoint());
+        for (const meanwhile of [trim, () => worker.terminate()]) {
+          const [lines] = await Promise.all([parsed(tango.export()), meanwhile()]);
+          // Each key appears once: as a job, or in the map of finished jobs.
+          const keys = lines.flatMap(({ key }) => key ?? []);
+          assert.equal([keys.length, new Set(keys).size], [added, added]);
+        }
       }
-    }
-  });
+    },
+  );
 }
 
-cases('an export that trims overtake begins again, and at last holds the log', async () => {
-  const tango = await logs.open({ logBytes: 2 ** 22 });
-  const other = await logs.attach(tango);
-  const map = await other.map('map', { values: 'log' });
-  await Promise.all(Array.from({ length: 20 }, (_, i) => map.set(i, i)));
-  const { views, sequencer, threads } = new LogMemory(tango.handle.buffers);
-  const isHeld = (): boolean => views.lowestHold(threads.count, () => true) < Infinity;
-  const junk = await other.register('junk');
-  const { world } = tango as unknown as { world: PastWorld };
-  const holds: boolean[] = [];
-  const copies = new Copies(world, { typeOf: () => TangoLogMap, hasValues: true });
-  const [{ id }] = await copies.follow((all) => {
-    holds.push(isHeld());
-    const tail = other.log.tailSync();
-    world.client.outside(() => {
-      while (!holds.at(-1) && sequencer.trimMark() <= tail)
-        junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
+cases(
+  'an export restarts when a trim overtakes it, and eventually places a hold on the log',
+  async () => {
+    const tango = await logs.open({ logBytes: 2 ** 22 });
+    const other = await logs.attach(tango);
+    const map = await other.map('map', { values: 'log' });
+    await Promise.all(Array.from({ length: 20 }, (_, i) => map.set(i, i)));
+    const { views, sequencer, threads } = new LogMemory(tango.handle.buffers);
+    const isHeld = (): boolean => views.lowestHold(threads.count, () => true) < Infinity;
+    const junk = await other.register('junk');
+    const { world } = tango as unknown as { world: PastWorld };
+    const holds: boolean[] = [];
+    const copies = new Copies(world, { typeOf: () => TangoLogMap, hasValues: true });
+    const [{ id }] = await copies.follow((all) => {
+      holds.push(isHeld());
+      const tail = other.log.tailSync();
+      world.client.outside(() => {
+        while (!holds.at(-1) && sequencer.trimMark() <= tail)
+          junk.setSync(`${tail}${other.log.tailSync()}`.repeat(4000));
+      });
+      return all.filter(({ name }) => name === 'map');
     });
-    return all.filter(({ name }) => name === 'map');
-  });
-  assert.equal([...holds, isHeld()], [false, false, true, false]);
-  assert.equal([...(copies.view(id)!.object as TangoLogMap)], [...map]);
-});
+    assert.equal([...holds, isHeld()], [false, false, true, false]);
+    assert.equal([...(copies.view(id)!.object as TangoLogMap)], [...map]);
+  },
+);
 
-cases('an export has the chosen objects, or is refused before its first line', async () => {
+cases('an export contains the chosen objects, or is rejected before its first line', async () => {
   class Places extends TangoObject {
     apply(): void {}
     checkpoint(): void {}
@@ -266,21 +275,24 @@ cases('an export has the chosen objects, or is refused before its first line', a
   }
 });
 
-everywhere('a conflict is counted and told, and subscribers may use the log', async (tango) => {
-  const [map, told] = [await tango.map('map'), await tango.counter('told')];
-  const theirs = await (await logs.attach(tango)).map('map');
-  const conflicts = heard('conflict', () => told.addSync(1));
-  let attempts = 0;
-  await tango.transact(() => {
-    map.setSync('to', map.get('from') ?? 0);
-    if (++attempts === 1) theirs.setSync('from', 1);
-  });
-  assert.equal(conflicts, [{ attempt: 1, reads: [{ object: 'map', key: 'from' }] }]);
-  assert.is(told.value, 1);
-  assert.match(tango.metrics(), /^tangolog_conflicts_total 1$/m);
-});
+everywhere(
+  'a conflict is counted and published, and subscribers may use the log',
+  async (tango) => {
+    const [map, told] = [await tango.map('map'), await tango.counter('told')];
+    const theirs = await (await logs.attach(tango)).map('map');
+    const conflicts = heard('conflict', () => told.addSync(1));
+    let attempts = 0;
+    await tango.transact(() => {
+      map.setSync('to', map.get('from') ?? 0);
+      if (++attempts === 1) theirs.setSync('from', 1);
+    });
+    assert.equal(conflicts, [{ attempt: 1, reads: [{ object: 'map', key: 'from' }] }]);
+    assert.is(told.value, 1);
+    assert.match(tango.metrics(), /^tangolog_conflicts_total 1$/m);
+  },
+);
 
-cases('each call that is refused for lack of room is told once', async () => {
+cases('each call that is rejected by a full log publishes one event', async () => {
   const tango = await logs.open();
   const full = heard('full');
   const map = await tango.map('map');
@@ -302,7 +314,7 @@ cases('each call that is refused for lack of room is told once', async () => {
   }
 });
 
-cases('a session that has expired is told, and one that is closed is not', async () => {
+cases('an expired session publishes an event, and a closed session does not', async () => {
   const tango = await logs.open();
   const expired = heard('session-expired');
   const lock = await tango.lock('lock');
@@ -316,23 +328,26 @@ cases('a session that has expired is told, and one that is closed is not', async
   assert.equal(expired, [{ writer }]);
 });
 
-inLongRun(cases)('deaths are told: of a job once, of the log in each thread', async () => {
-  const tango = await logs.openWithThreads({ actorThreads: 2 });
-  const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
-  const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
-  await both[0].add('x', { key: 'k' });
-  const worker = await startWorker(tango, 'hold');
-  for (const jobs of both) assert.is(jobs.stats().running, 1);
-  await worker.terminate();
-  await until('the failure', () => failures.length > 0);
-  await tango.kill('sequencer');
-  const ofNow = () => epochs.filter(({ epoch }) => epoch === tango.stats().log.epoch);
-  await until('the new epoch', () => ofNow().length === 2);
-  const told = failures.map(({ key, error }) => `${key} ${error}`);
-  assert.equal(told, ['k Error: the thread that ran it has ended']);
-});
+inLongRun(cases)(
+  'a crashed job is published once, and a reconfiguration in each thread',
+  async () => {
+    const tango = await logs.openWithThreads({ actorThreads: 2 });
+    const [failures, epochs] = [heard('job-failed'), heard('reconfigured')];
+    const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
+    await both[0].add('x', { key: 'k' });
+    const worker = await startWorker(tango, 'hold');
+    for (const jobs of both) assert.is(jobs.stats().running, 1);
+    await worker.terminate();
+    await until('the failure', () => failures.length > 0);
+    await tango.kill('sequencer');
+    const ofNow = () => epochs.filter(({ epoch }) => epoch === tango.stats().log.epoch);
+    await until('the new epoch', () => ofNow().length === 2);
+    const told = failures.map(({ key, error }) => `${key} ${error}`);
+    assert.equal(told, ['k Error: the thread that ran it has ended']);
+  },
+);
 
-everywhere('the dashboard follows objects that its thread has not opened', async (tango, other) => {
+everywhere('the dashboard shows objects that its thread has not opened', async (tango, other) => {
   const map = await other.map('users');
   await map.set('ann', 1);
   await failJob(other, new Error('refused'));
@@ -355,7 +370,7 @@ everywhere('the dashboard follows objects that its thread has not opened', async
   assert.is(tango.stats().views.objects, 0);
 });
 
-cases('changes are counted by object, in transactions and in parts too', async () => {
+cases('changes are counted by object, including transactions and multi-part changes', async () => {
   const tango = await logs.open();
   const [a, b] = [await tango.map('a'), await tango.map('b')];
   const { world } = tango as unknown as { world: PastWorld };
@@ -370,7 +385,7 @@ cases('changes are counted by object, in transactions and in parts too', async (
   assert.equal(await countsOf(() => Array.from({ length: 512 }, (_, i) => b.setSync(0, i))), [512]);
 });
 
-cases('the dashboard shows data only with its secret, and text as text', async () => {
+cases('the dashboard shows data only at its secret URL, and escapes markup', async () => {
   const tango = await logs.open();
   await (await tango.map(MARKUP)).set(`private ${MARKUP}`, { [MARKUP]: `\u202e${MARKUP}` });
   await (await tango.lock(MARKUP)).acquire();
@@ -392,7 +407,7 @@ cases('the dashboard shows data only with its secret, and text as text', async (
   assert.not.match(`${inspect(dashboard)}${JSON.stringify(dashboard)}`, secret);
 });
 
-cases('the dashboard has the entries of a map in pages, and finds keys', async () => {
+cases('the dashboard paginates the entries of a map, and searches keys', async () => {
   const tango = await logs.open();
   const map = await (await logs.attach(tango)).map('map', { values: 'log' });
   await Promise.all(Array.from({ length: 100 }, (_, i) => map.set(i, -i)));

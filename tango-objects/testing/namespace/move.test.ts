@@ -1,4 +1,4 @@
-/** Moves between namespaces, by threads that are killed: a node is in exactly one. */
+/** Tests that a moved node is always in exactly one namespace, even if the moving thread is killed. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -44,7 +44,7 @@ function plant(namespace: TangoNamespace): void {
   ]);
 }
 
-moves('takes along the data and all that is below', async () => {
+moves('moves the data and all descendants', async () => {
   const { tango, one, other } = await two();
   plant(one);
   one.setSync('/a', 'set');
@@ -97,36 +97,33 @@ moves('moves all or nothing', async () => {
   );
 });
 
-moves(
-  'is part of a transaction with any other object, and conflicts by what it moves',
-  async () => {
-    const { tango, one, other } = await two();
-    const log = await tango.list<string>('moves');
-    const same = await (await logs.attach(tango)).namespace('one');
-    plant(one);
-    let runs = 0;
-    await tango.transact(() => {
-      one.moveSync('/a', other, '/moved');
-      log.pushSync('/a');
-      // One that comes meanwhile goes along, and what does not concern it is no conflict.
-      if (runs === 0) same.createSync('/beside');
-      if (runs++ === 0) same.createSync('/a/c/late', 'late');
-    });
-    assert.is(runs, 2);
-    assert.equal([other.children('/moved/c'), one.children('/')], [['late'], ['beside']]);
-    assert.equal([...log], ['/a']);
-    const thrown = (): void => {
-      other.moveSync('/moved', one, '/back');
-      assert.equal([one.children('/'), other.children('/')], [['back', 'beside'], []]);
-      throw new Error('thrown by the body');
-    };
-    assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
-    assert.equal([one.children('/'), other.children('/')], [['beside'], ['moved']]);
-  },
-);
+moves('joins a transaction with other objects, and conflicts only on the moved nodes', async () => {
+  const { tango, one, other } = await two();
+  const log = await tango.list<string>('moves');
+  const same = await (await logs.attach(tango)).namespace('one');
+  plant(one);
+  let runs = 0;
+  await tango.transact(() => {
+    one.moveSync('/a', other, '/moved');
+    log.pushSync('/a');
+    // A descendant that is created meanwhile causes a retry and is moved too. An unrelated node stays.
+    if (runs === 0) same.createSync('/beside');
+    if (runs++ === 0) same.createSync('/a/c/late', 'late');
+  });
+  assert.is(runs, 2);
+  assert.equal([other.children('/moved/c'), one.children('/')], [['late'], ['beside']]);
+  assert.equal([...log], ['/a']);
+  const thrown = (): void => {
+    other.moveSync('/moved', one, '/back');
+    assert.equal([one.children('/'), other.children('/')], [['back', 'beside'], []]);
+    throw new Error('thrown by the body');
+  };
+  assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
+  assert.equal([one.children('/'), other.children('/')], [['beside'], ['moved']]);
+});
 
 inLongRun(moves)(
-  'a node is in exactly one, at every position, though the thread that moves it is killed',
+  'a node is in exactly one namespace at every position, even if the mover is killed',
   async () => {
     const { tango, one, other } = await two();
     one.createSync('/token', 'the one');
@@ -150,7 +147,7 @@ inLongRun(moves)(
     for (let kill = 0; kill < KILLS; kill++) {
       const mover = movers.shift() as Worker;
       await within(DEADLINE_MS, 'it moves', once(mover, 'message'));
-      // Anywhere in a move: the others go on meanwhile.
+      // Kill the mover at an arbitrary point of a move, while the other movers continue.
       await mover.terminate();
       movers.push(await start());
       for (let look = 0; look < 20; look++) assert.is(placesIn(tango, one, other), 1);
@@ -176,7 +173,7 @@ function placesIn(tango: Tango, one: TangoNamespace, other: TangoNamespace): num
   return tango.transactSync(look, { readOnly: true });
 }
 
-/** Of those in the log: a move is one record, which takes it from one and puts it into the other. */
+/** Counts the moves in the log, and checks that each is one record that changes both namespaces. */
 async function countMoves(tango: Tango, from: number, to: number): Promise<number> {
   let count = 0;
   const objects = ['one', 'other'];

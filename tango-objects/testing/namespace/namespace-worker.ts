@@ -1,4 +1,4 @@
-/** For tests: a worker thread that holds ephemeral nodes until something happens to it, or moves a node. */
+/** A test worker that holds ephemeral nodes, moves a node, or watches a node. */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
@@ -8,19 +8,20 @@ export interface NamespaceOrder {
   readonly handle: TangoHandle;
   readonly namespaces: readonly [name: string, other: string];
   /**
-   * What to do once the nodes are there; or to move `/token` between the two until the log is closed; or to
-   * wait for `/go` and do nothing more; or to create and delete ephemeral nodes for ever.
+   * 'hold', 'close' and 'stall' create ephemeral nodes and then idle, close the log on request, or block.
+   * 'move' moves `/token` between the two namespaces until the log is closed. 'watch' waits for `/go`.
+   * 'churn' creates and deletes ephemeral nodes forever.
    */
   readonly what: 'hold' | 'close' | 'stall' | 'move' | 'watch' | 'churn';
-  /** Who is to stall does so until it is told by this. */
+  /** In 'stall' mode, the worker blocks until this buffer is notified. */
   readonly told: SharedArrayBuffer;
 }
 
 const MOVES_PER_TURN = 10;
-/** In which others move. */
+/** A pause in which the other workers can move the node. */
 const PAUSE_MS = 40;
 
-/** Says its session once it has `/members/w…`, `/held/one` and `/held/two`. */
+/** Creates `/members/w…`, `/held/one` and `/held/two`, then posts its session. */
 async function hold({ handle, namespaces, what, told }: NamespaceOrder): Promise<void> {
   const tango = await attach(handle);
   const namespace = await tango.namespace(namespaces[0]);
@@ -34,7 +35,7 @@ async function hold({ handle, namespaces, what, told }: NamespaceOrder): Promise
   if (what === 'hold') return void setInterval(() => {}, 1000);
   if (what === 'close') return void parentPort?.once('message', () => void tango.close());
   blockUntilTold(told);
-  // It does not know yet that its session has ended.
+  // This thread does not know yet that its session has expired.
   const late = await codeOf(() => namespace.create('/held/late', 1, { ephemeral: true }));
   const isThere = namespace.exists(path) !== undefined;
   const next = namespace.createSync('/members/w', 1, options);
@@ -54,10 +55,10 @@ async function move({ handle, namespaces }: NamespaceOrder): Promise<void> {
   parentPort?.postMessage('ready');
   try {
     for (;;) {
-      // Who kills it now kills it in the midst of a move.
+      // A test that kills the worker after this message interrupts a move.
       parentPort?.postMessage('moves');
       for (let i = 0; i < MOVES_PER_TURN; i++) {
-        // Where the token is may have changed: then there is nothing to move.
+        // The token may be in the other namespace by now, in which case the move fails harmlessly.
         await codeOf(() => one.moveSync('/token', other));
         await codeOf(() => other.moveSync('/token', one));
       }

@@ -1,7 +1,4 @@
-/**
- * What docs/guides/namespace.md says of nodes and their changes, by two clients on one thread that take
- * turns.
- */
+/** Tests the nodes and changes that docs/guides/namespace.md describes, with two clients in one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -33,7 +30,7 @@ nodes.before(async () => {
 });
 nodes.after(() => logs.close());
 
-/** The same new namespace in two clients. */
+/** Opens the same new namespace in two clients. */
 async function two() {
   const [tango, other] = clients;
   const name = `n${++names}`;
@@ -51,7 +48,7 @@ function paths(namespace: TangoNamespace, path = '/'): string[] {
   return [path, ...below.flatMap((one) => paths(namespace, one))];
 }
 
-nodes('what one client has changed, the other reads at once', async () => {
+nodes("a client immediately reads another client's changes", async () => {
   const { one, same } = await two();
   assert.is(await one.create('/a', 1), '/a');
   assert.is(one.createSync('/a/b', { deep: [1n] }), '/a/b');
@@ -68,7 +65,7 @@ nodes('what one client has changed, the other reads at once', async () => {
   assert.equal([one.exists('/a'), paths(one)], [undefined, ['/']]);
 });
 
-nodes('paths are checked as ZooKeeper checks them, before anything is appended', async () => {
+nodes("validates paths by ZooKeeper's rules, before anything is appended", async () => {
   const { tango, one } = await two();
   const good = [
     '/a',
@@ -114,7 +111,7 @@ nodes('paths are checked as ZooKeeper checks them, before anything is appended',
       () => one.watchOnce(path, 'exists'),
     ];
     for (const [i, call] of calls.entries()) {
-      // Moved to where it is when no path is given.
+      // An undefined target path is valid for move(), because it defaults to the source path.
       if (path === undefined && i === 9) continue;
       assert.is(await codeOf(call), 'ERR_INVALID_ARGUMENT', `${JSON.stringify(path)}, call ${i}`);
     }
@@ -126,7 +123,7 @@ nodes('paths are checked as ZooKeeper checks them, before anything is appended',
   assert.is(tango.log.tailSync(), tail);
 });
 
-nodes('what is no option, version, change or value is refused', async () => {
+nodes('rejects invalid options, versions, changes and values', async () => {
   const { tango, one } = await two();
   const tail = tango.log.tailSync();
   const odd = (value: unknown) => value as never;
@@ -162,7 +159,7 @@ nodes('what is no option, version, change or value is refused', async () => {
   assert.equal([tail + 1, tango.log.tailSync()], [later, later]);
 });
 
-/** What has to hold, and what one gets otherwise: in each of the ways in which changes are made. */
+/** Changes whose preconditions fail, with the expected error code and key. */
 const REFUSED: readonly (readonly [change: NodeChange, code: string, key?: string])[] = [
   [{ create: '/no/a' }, 'ERR_NO_NODE'],
   [{ create: '/no/a', sequential: true }, 'ERR_NO_NODE'],
@@ -194,7 +191,7 @@ function alone(one: TangoNamespace, change: NodeChange, isSync: boolean): unknow
   return undefined;
 }
 
-nodes('a precondition that does not hold is an error, the same in every way to call', async () => {
+nodes('a failed precondition gives the same error in every form of the call', async () => {
   const { tango, name, one, same } = await two();
   one.createSync('/a', 1);
   one.setSync('/a', 2);
@@ -243,24 +240,27 @@ async function errorOf(call: () => unknown): Promise<TangoError> {
   throw new Error('nothing was thrown');
 }
 
-nodes('what fails in a body and is caught there is no part of the transaction', async () => {
-  const { tango, name, one, same } = await two();
-  one.createSync('/a');
-  const from = tango.log.tailSync();
-  tango.transactSync(() => {
-    one.createSync('/b', 1);
-    assert.throws(() => one.createSync('/b', 2), /already/);
-    assert.throws(() => one.multiSync([{ delete: '/b' }, { delete: '/c' }]), /not there/);
-    assert.equal(one.get('/b').data, 1);
-    one.deleteSync('/a');
-    assert.equal(one.children('/'), ['b']);
-  });
-  assert.equal(paths(same), ['/', '/b']);
-  const told = await operations(tango, name, from);
-  assert.equal(told, [{ create: '/b', data: 1 }, { delete: '/a' }]);
-});
+nodes(
+  'a change that fails and is caught in a transaction is left out of the transaction',
+  async () => {
+    const { tango, name, one, same } = await two();
+    one.createSync('/a');
+    const from = tango.log.tailSync();
+    tango.transactSync(() => {
+      one.createSync('/b', 1);
+      assert.throws(() => one.createSync('/b', 2), /already/);
+      assert.throws(() => one.multiSync([{ delete: '/b' }, { delete: '/c' }]), /does not exist/);
+      assert.equal(one.get('/b').data, 1);
+      one.deleteSync('/a');
+      assert.equal(one.children('/'), ['b']);
+    });
+    assert.equal(paths(same), ['/', '/b']);
+    const told = await operations(tango, name, from);
+    assert.equal(told, [{ create: '/b', data: 1 }, { delete: '/a' }]);
+  },
+);
 
-nodes('versions: -1 is any, another one has to be the node’s', async () => {
+nodes("version -1 matches any node, and any other version must equal the node's", async () => {
   const { one } = await two();
   one.createSync('/a', 0);
   for (let version = 0; version < 3; version++) {
@@ -271,10 +271,10 @@ nodes('versions: -1 is any, another one has to be the node’s', async () => {
   assert.is(one.setSync('/a', 3, -1).version, 5);
   one.deleteSync('/a', 5);
   one.createSync('/a');
-  assert.is(one.exists('/a')?.version, 0, 'of the new node');
+  assert.is(one.exists('/a')?.version, 0, 'a recreated node starts at version 0');
 });
 
-nodes('sequential names have ten digits of a number that only ever grows', async () => {
+nodes('sequential names end in a ten-digit number that only grows', async () => {
   const { one, same } = await two();
   one.createSync('/q');
   assert.is(await one.create('/q/n-', 1, SEQUENTIAL), '/q/n-0000000000');
@@ -295,11 +295,11 @@ nodes('sequential names have ten digits of a number that only ever grows', async
   assert.is(
     one.createSync('/0000000001/', 1, SEQUENTIAL),
     '/0000000001/0000000000',
-    'of its parent',
+    'each parent has its own counter',
   );
 });
 
-nodes('Stat tells what ZooKeeper’s does', async () => {
+nodes("Stat has the same fields and values as ZooKeeper's", async () => {
   const { tango, one, same } = await two();
   const clock = Date.now;
   let now = 1000;
@@ -321,7 +321,7 @@ nodes('Stat tells what ZooKeeper’s does', async () => {
       ...{ czxid: b, mzxid: b, pzxid: b, ctime: 2000, mtime: 2000, version: 0, cversion: 0 },
       ...{ ephemeralOwner: owner, dataLength: 0, numChildren: 0 },
     });
-    assert.is.not(owner, same.session, 'a session a thread');
+    assert.is.not(owner, same.session, 'each client has its own session');
     now = 3000;
     const set = at(() => one.setSync('/a', 'text'));
     const made = { czxid: a, ctime: 1000, ephemeralOwner: 0 };
@@ -346,7 +346,7 @@ nodes('Stat tells what ZooKeeper’s does', async () => {
   }
 });
 
-nodes('multi makes all its changes or none, and each sees those before it', async () => {
+nodes('multi applies all changes or none, and each change sees the earlier changes', async () => {
   const { one, same } = await two();
   const results = await one.multi([
     { create: '/a', data: 1 },
@@ -370,12 +370,12 @@ nodes('multi makes all its changes or none, and each sees those before it', asyn
   );
   assert.equal([error.code, error.index, error.key], ['ERR_BAD_VERSION', 3, '/a']);
   assert.equal([same.get('/a'), paths(same)], [before, ['/', '/a']]);
-  assert.is(one.createSync('/', 0, SEQUENTIAL), '/0000000001', 'nor is the number used up');
+  assert.is(one.createSync('/', 0, SEQUENTIAL), '/0000000001', 'a failed multi uses up no number');
   assert.equal(await one.multi([]), []);
   assert.equal(one.multiSync([{ check: '/' }]), [undefined]);
 });
 
-nodes('a body sees its own changes, at no position yet; they are gone when it throws', async () => {
+nodes('a transaction sees its own changes, which are undone if it throws', async () => {
   const { tango, one, same } = await two();
   one.createSync('/a', 1);
   const before = [one.get('/a'), one.get('/')];
@@ -402,7 +402,7 @@ nodes('a body sees its own changes, at no position yet; they are gone when it th
 });
 
 nodes(
-  'what a Stat tells of children conflicts with changes of them once it is looked at',
+  "a Stat's fields about children conflict with changes of children only if they are read",
   async () => {
     const { tango, one, same } = await two();
     const fields = ['cversion', 'pzxid', 'numChildren', 'version', 'czxid', 'mtime'] as const;
@@ -429,7 +429,7 @@ nodes(
   },
 );
 
-nodes('the end of a session that holds something conflicts with everything', async () => {
+nodes('the end of a session that owns nodes conflicts with every transaction', async () => {
   const { tango, one, same } = await two();
   for (const path of ['/a', '/b', '/c']) one.createSync(path);
   for (const read of [
@@ -444,16 +444,20 @@ nodes('the end of a session that holds something conflicts with everything', asy
       one.setSync('/', 1);
       if (runs++ > 0) return;
       void same.endSession(same.session as number, false);
-      // What that client has asked for in this turn goes first.
+      // This blocking call first sends the endSession that the client has queued in this tick.
       same.setSync('/', 'after it');
       assert.is(same.exists('/e'), undefined);
     });
     assert.is(runs, 2, String(read));
-    assert.is(await codeOf(() => same.set('/', 1)), 'ERR_SESSION_EXPIRED', 'it is told once');
+    assert.is(
+      await codeOf(() => same.set('/', 1)),
+      'ERR_SESSION_EXPIRED',
+      'the expiry is reported once',
+    );
   }
 });
 
-nodes('history has the nodes as they were, and nothing changes there', async () => {
+nodes('a snapshot shows the nodes as they were, and rejects changes and watches', async () => {
   const { tango, name, one } = await two();
   one.createSync('/a', 1);
   one.createSync('/e', 1, EPHEMERAL);
@@ -488,7 +492,7 @@ async function operations(tango: Tango, name: string, from: number): Promise<unk
   return told;
 }
 
-nodes('a feed tells what was asked for', async () => {
+nodes('a change feed reports the requested changes', async () => {
   const { tango, name, one } = await two();
   const from = tango.log.tailSync();
   one.createSync('/a', 1);
@@ -507,37 +511,44 @@ nodes('a feed tells what was asked for', async () => {
     { multi: [{ check: '/a' }, { check: '/a', version: 2 }, { delete: '/a', version: 2 }] },
     { endSession: session },
   ]);
-  assert.is(await codeOf(() => one.set('/', 1)), 'ERR_SESSION_EXPIRED', 'it is told once');
+  assert.is(
+    await codeOf(() => one.set('/', 1)),
+    'ERR_SESSION_EXPIRED',
+    'the expiry is reported once',
+  );
 });
 
-inLongRun(nodes)('a view that starts from a checkpoint of many nodes is the same', async () => {
-  const { tango, name, one } = await two();
-  const count = IS_LONG ? 100 : 20;
-  const parents = Array.from({ length: count }, (_, i) => `/p${i}`);
-  for (const parent of parents) {
-    const children = Array.from({ length: 999 }, () => ({
-      create: `${parent}/`,
-      sequential: true,
-    }));
-    one.multiSync([{ create: parent, data: parent }, ...children]);
-  }
-  one.createSync('/p7/e', 1, EPHEMERAL);
-  one.deleteSync('/p5/0000000005');
-  one.setSync('/p5', 'set');
-  await tango.forget(await tango.checkpoint());
-  const late = await (await logs.attach(tango)).namespace(name);
-  assert.is(late.children('/').length, count);
-  for (const path of ['/', '/p5', '/p7', '/p7/e', '/p9/0000000998']) {
-    assert.equal(late.get(path), one.get(path), path);
-    assert.equal(late.children(path), one.children(path), path);
-  }
-  assert.is(late.exists('/p5/0000000005'), undefined);
-  assert.is(late.createSync('/p5/', 1, SEQUENTIAL), '/p5/0000000999');
-  one.setSync('/p5', 'later');
-  assert.is(late.get('/p5').data, 'later');
-});
+inLongRun(nodes)(
+  'a view that starts from a checkpoint of many nodes matches the original',
+  async () => {
+    const { tango, name, one } = await two();
+    const count = IS_LONG ? 100 : 20;
+    const parents = Array.from({ length: count }, (_, i) => `/p${i}`);
+    for (const parent of parents) {
+      const children = Array.from({ length: 999 }, () => ({
+        create: `${parent}/`,
+        sequential: true,
+      }));
+      one.multiSync([{ create: parent, data: parent }, ...children]);
+    }
+    one.createSync('/p7/e', 1, EPHEMERAL);
+    one.deleteSync('/p5/0000000005');
+    one.setSync('/p5', 'set');
+    await tango.forget(await tango.checkpoint());
+    const late = await (await logs.attach(tango)).namespace(name);
+    assert.is(late.children('/').length, count);
+    for (const path of ['/', '/p5', '/p7', '/p7/e', '/p9/0000000998']) {
+      assert.equal(late.get(path), one.get(path), path);
+      assert.equal(late.children(path), one.children(path), path);
+    }
+    assert.is(late.exists('/p5/0000000005'), undefined);
+    assert.is(late.createSync('/p5/', 1, SEQUENTIAL), '/p5/0000000999');
+    one.setSync('/p5', 'later');
+    assert.is(late.get('/p5').data, 'later');
+  },
+);
 
-nodes('of changes that throw on trial nothing is left', () => {
+nodes('speculative changes are undone if one of them throws', () => {
   const tree = new NodeTree();
   const context = {
     ...{ tree, position: 1, isEnded: () => false, happened: () => {} },

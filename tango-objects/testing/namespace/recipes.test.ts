@@ -1,4 +1,6 @@
-/** ZooKeeper's recipes, made of public calls alone: leader, lock, barrier, membership, queue, counter. */
+/**
+ * Builds ZooKeeper's recipes from public calls only: leader, lock, barrier, membership, queue and counter.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -19,7 +21,7 @@ interface Client {
   readonly namespace: TangoNamespace;
 }
 
-/** Clients of one log, each with a session, and a node for the recipe. */
+/** Opens `count` clients of one log, each with its own session, and creates the recipe's node. */
 async function clients(count: number, path: string): Promise<Client[]> {
   const all: Client[] = [];
   for (let i = 0; i < count; i++) {
@@ -34,7 +36,9 @@ function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
-/** Resolves once no node is in front of `own`: each waits for the one before it alone, not in a herd. */
+/**
+ * Resolves once `own` is the first child. Each client watches only its predecessor, to avoid a herd effect.
+ */
 async function firstInLine(namespace: TangoNamespace, line: string, own: string): Promise<void> {
   for (;;) {
     const names = namespace.children(line);
@@ -46,27 +50,30 @@ async function firstInLine(namespace: TangoNamespace, line: string, own: string)
   }
 }
 
-recipes('leader election: the first in line leads, and the next one when it is gone', async () => {
-  const all = await clients(3, '/election');
-  const leaders: number[] = [];
-  const led = all.map(async ({ namespace }, i) => {
-    const own = namespace.createSync('/election/n-', i, BOTH);
-    await firstInLine(namespace, '/election', own);
-    leaders.push(i);
-    return own;
-  });
-  await soon('the first leads', led[0]);
-  assert.equal(leaders, [0]);
-  const seen = all[2].namespace.get(`/election/${all[2].namespace.children('/election')[0]}`);
-  assert.equal([seen.data, seen.stat.ephemeralOwner], [0, all[0].namespace.session]);
-  all[0].namespace.deleteSync(await led[0]);
-  await soon('the second leads', led[1]);
-  await all[1].tango.close();
-  await soon('the third leads', led[2]);
-  assert.equal(leaders, [0, 1, 2]);
-});
+recipes(
+  'leader election: the first candidate leads, and the next takes over when it leaves',
+  async () => {
+    const all = await clients(3, '/election');
+    const leaders: number[] = [];
+    const led = all.map(async ({ namespace }, i) => {
+      const own = namespace.createSync('/election/n-', i, BOTH);
+      await firstInLine(namespace, '/election', own);
+      leaders.push(i);
+      return own;
+    });
+    await soon('the first leads', led[0]);
+    assert.equal(leaders, [0]);
+    const seen = all[2].namespace.get(`/election/${all[2].namespace.children('/election')[0]}`);
+    assert.equal([seen.data, seen.stat.ephemeralOwner], [0, all[0].namespace.session]);
+    all[0].namespace.deleteSync(await led[0]);
+    await soon('the second leads', led[1]);
+    await all[1].tango.close();
+    await soon('the third leads', led[2]);
+    assert.equal(leaders, [0, 1, 2]);
+  },
+);
 
-recipes('lock: one at a time, in order, however they let go', async () => {
+recipes('lock: clients hold the lock one at a time, in order', async () => {
   const all = await clients(3, '/lock');
   let holders = 0;
   const order: number[] = [];
@@ -86,14 +93,15 @@ recipes('lock: one at a time, in order, however they let go', async () => {
 });
 
 recipes(
-  'double barrier: all are in before any begins, all are done before any leaves',
+  'double barrier: all clients enter before any starts, and finish before any leaves',
   async () => {
     const COUNT = 3;
     const all = await clients(COUNT, '/barrier');
     const events: string[] = [];
     const round = async ({ namespace }: Client, i: number): Promise<void> => {
       const own = await namespace.create(`/barrier/${i}`, undefined, { ephemeral: true });
-      // The last client opens it for all: clients that are done early leave before others have looked.
+      // The last client creates `/ready`. Counting children is not enough, because fast clients leave
+      // early.
       if (namespace.children('/barrier').length === COUNT)
         await namespace.create('/ready').catch(() => {});
       if (namespace.exists('/ready') === undefined) await namespace.watchOnce('/ready', 'exists');
@@ -112,30 +120,33 @@ recipes(
   },
 );
 
-recipes('group membership: which members are there, told as they come and go', async () => {
-  const all = await clients(3, '/group');
-  const seen: string[] = [];
-  const follow = async (): Promise<void> => {
-    const { namespace } = all[0];
-    for await (const { type, path } of namespace.watch('/group', { recursive: true })) {
-      seen.push(`${type} ${path}`);
-      if (type === 'deleted') return;
+recipes(
+  'group membership: members can be listed, and a watch reports joins and departures',
+  async () => {
+    const all = await clients(3, '/group');
+    const seen: string[] = [];
+    const follow = async (): Promise<void> => {
+      const { namespace } = all[0];
+      for await (const { type, path } of namespace.watch('/group', { recursive: true })) {
+        seen.push(`${type} ${path}`);
+        if (type === 'deleted') return;
+      }
+    };
+    const following = follow();
+    for (const [i, { namespace }] of all.slice(1).entries()) {
+      await namespace.create(`/group/m${i}`, { port: i }, { ephemeral: true });
     }
-  };
-  const following = follow();
-  for (const [i, { namespace }] of all.slice(1).entries()) {
-    await namespace.create(`/group/m${i}`, { port: i }, { ephemeral: true });
-  }
-  const members = all[0].namespace.children('/group');
-  assert.equal(
-    members.map((name) => all[0].namespace.get(`/group/${name}`).data),
-    [{ port: 0 }, { port: 1 }],
-  );
-  await all[2].tango.close();
-  await soon('one has left', following);
-  assert.equal(seen, ['created /group/m0', 'created /group/m1', 'deleted /group/m1']);
-  assert.equal(all[1].namespace.children('/group'), ['m0']);
-});
+    const members = all[0].namespace.children('/group');
+    assert.equal(
+      members.map((name) => all[0].namespace.get(`/group/${name}`).data),
+      [{ port: 0 }, { port: 1 }],
+    );
+    await all[2].tango.close();
+    await soon('one has left', following);
+    assert.equal(seen, ['created /group/m0', 'created /group/m1', 'deleted /group/m1']);
+    assert.equal(all[1].namespace.children('/group'), ['m0']);
+  },
+);
 
 recipes('queue: each element is taken once, in order', async () => {
   const all = await clients(3, '/queue');
@@ -146,7 +157,7 @@ recipes('queue: each element is taken once, in order', async () => {
       const [name] = namespace.children('/queue');
       if (name === undefined) return;
       const { data } = namespace.get(`/queue/${name}`);
-      // Another one may have been faster.
+      // Another client may have taken the element first.
       if (await isDone(() => namespace.delete(`/queue/${name}`))) taken.push(data);
     }
   };
@@ -171,7 +182,7 @@ async function isDone(change: () => Promise<unknown>): Promise<boolean> {
   }
 }
 
-recipes('shared counter and fencing: versions let one competitor through', async () => {
+recipes('shared counter and fencing: versions let only one competing change succeed', async () => {
   const all = await clients(3, '/counter');
   all[0].namespace.setSync('/counter', 0);
   const add = async ({ namespace }: Client): Promise<void> => {
@@ -188,7 +199,7 @@ recipes('shared counter and fencing: versions let one competitor through', async
   const adds = Array.from({ length: 5 }, () => all.map(add)).flat();
   await soon('all have added', Promise.all(adds));
   assert.is(all[1].namespace.get('/counter').data, 15);
-  // What a leader does holds only as long as it leads.
+  // Fencing: a change that checks the leader's node succeeds only while that node exists.
   const leader = all[1].namespace.createSync('/leader', 1, { ephemeral: true });
   const as = async (client: Client) => {
     await client.namespace.multi([{ check: leader }, { set: '/counter', data: 'led' }]);

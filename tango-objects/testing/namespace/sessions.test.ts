@@ -1,6 +1,5 @@
 /**
- * What docs/guides/namespace.md says of sessions, with threads that close the log, are killed, or stand
- * still.
+ * Tests the sessions that docs/guides/namespace.md describes, with threads that close, are killed or stall.
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -29,7 +28,7 @@ sessions.after.each(async () => {
   await logs.close();
 });
 
-/** A namespace, and a thread that holds ephemeral nodes in it. */
+/** Opens a namespace, and starts a thread that holds ephemeral nodes in it. */
 async function withHolder(what: NamespaceOrder['what'], options = {}) {
   const tango = await logs.open(options);
   const namespace = await tango.namespace('n');
@@ -39,7 +38,7 @@ async function withHolder(what: NamespaceOrder['what'], options = {}) {
   return { tango, namespace, worker, session };
 }
 
-/** Told to the thread that stalls, of which there is one. */
+/** Unblocks the stalled thread. Only one test stalls a thread. */
 const told = new SharedArrayBuffer(4);
 
 function start(tango: Tango, what: NamespaceOrder['what']): Worker {
@@ -69,7 +68,7 @@ function held(namespace: TangoNamespace): string[] {
   return [...namespace.children('/members'), ...namespace.children('/held')];
 }
 
-/** Resolves to what a watch has told until all members are gone, though no client has read anything. */
+/** Resolves to the events that a watch reports until a member is deleted, without any client reading. */
 async function gone(namespace: TangoNamespace): Promise<string[]> {
   const events: string[] = [];
   const follow = async (): Promise<void> => {
@@ -97,7 +96,7 @@ for (const end of ['close', 'kill'] as const) {
       assert.is.not(namespace.session, session);
     }
     const telling = gone(namespace);
-    // Not before a client watches: what has happened by then is not told.
+    // End the thread only now, because a watch does not report earlier changes.
     if (end === 'kill') await worker.terminate();
     else worker.postMessage('end');
     const told = await telling;
@@ -105,7 +104,7 @@ for (const end of ['close', 'kill'] as const) {
     assert.equal(namespace.children('/'), ['held', 'members'], 'and nothing else');
     assert.is(namespace.createSync('/members/w', 1, { sequential: true }), '/members/w0000000001');
     assert.ok(tango.log.tailSync() > tail);
-    // Of a dead thread nothing is remembered.
+    // The namespace forgets the sessions of a dead thread.
     assert.equal([...namespace.sessions()], []);
   });
 }
@@ -115,13 +114,13 @@ function allSessions(namespace: TangoNamespace): number[] {
 }
 
 sessions(
-  'a session ends when its thread stands still, and the thread is given another one',
+  'a session expires when its thread stalls, and the thread gets a new session',
   async () => {
     const { namespace, worker, session } = await withHolder('stall', { sessionTimeoutMs: 200 });
     const said = messageOf(worker);
     assert.equal((await gone(namespace)).slice(-3), GONE);
     unblock(told);
-    assert.equal(allSessions(namespace), [session], 'what it asks for later is refused');
+    assert.equal(allSessions(namespace), [session], 'remembered, to reject its later changes');
     const { late, isThere, isNew } = (await said) as Record<string, unknown>;
     assert.equal([late, isThere, isNew], ['ERR_SESSION_EXPIRED', false, true]);
     assert.equal(held(namespace), ['w0000000001']);
@@ -133,43 +132,46 @@ sessions(
 );
 
 for (const link of LINKS) {
-  sessions(`threads that are killed while they create nodes leave none: ${link}`, async () => {
-    const { tango, namespace, worker } = await withHolder('churn', {
-      link,
-      logBytes: 16 * 2 ** 20,
-    });
-    const mine = namespace.createSync('/held/mine', 1, EPHEMERAL);
-    const others = IS_LONG ? await Promise.all([churner(tango), churner(tango)]) : [];
-    for (const killed of [worker, ...others]) {
-      for (let i = 0; i < 5; i++) await messageOf(killed);
-      await killed.terminate();
-    }
-    // Threads that die leave positions undecided, which others have to fill.
-    const empty = async (): Promise<void> => {
-      while (held(namespace).length > 1) {
-        const path = namespace.children('/members').length > 0 ? '/members' : '/held';
-        await namespace.watchOnce(path, 'children');
+  sessions(
+    `threads that are killed while they create ephemeral nodes leave none behind: ${link}`,
+    async () => {
+      const { tango, namespace, worker } = await withHolder('churn', {
+        link,
+        logBytes: 16 * 2 ** 20,
+      });
+      const mine = namespace.createSync('/held/mine', 1, EPHEMERAL);
+      const others = IS_LONG ? await Promise.all([churner(tango), churner(tango)]) : [];
+      for (const killed of [worker, ...others]) {
+        for (let i = 0; i < 5; i++) await messageOf(killed);
+        await killed.terminate();
       }
-    };
-    await within(DEADLINE_MS, 'all are gone', empty());
-    assert.equal([held(namespace), [...namespace.sessions()]], [['mine'], [namespace.session]]);
-    assert.is(namespace.exists(mine)?.ephemeralOwner, namespace.session);
-    const late = await (await logs.attach(tango)).namespace('n');
-    assert.equal(held(late), ['mine']);
-  });
+      // Killed threads leave holes in the log, which other threads have to fill.
+      const empty = async (): Promise<void> => {
+        while (held(namespace).length > 1) {
+          const path = namespace.children('/members').length > 0 ? '/members' : '/held';
+          await namespace.watchOnce(path, 'children');
+        }
+      };
+      await within(DEADLINE_MS, 'all are gone', empty());
+      assert.equal([held(namespace), [...namespace.sessions()]], [['mine'], [namespace.session]]);
+      assert.is(namespace.exists(mine)?.ephemeralOwner, namespace.session);
+      const late = await (await logs.attach(tango)).namespace('n');
+      assert.equal(held(late), ['mine']);
+    },
+  );
 }
 
-sessions('a wait for an event keeps its thread alive, and nothing else does', async () => {
+sessions('a pending watch keeps its thread alive, and the thread exits afterwards', async () => {
   const { namespace, worker } = await withHolder('watch');
   const exited = once(worker, 'exit');
-  // A thread that looks for the doorbell does so many times meanwhile.
+  // Long enough for the worker to poll for its wake-up signal many times.
   await new Promise((resolve) => setTimeout(resolve, 200));
   assert.ok(worker.threadId > 0, 'it waits');
   namespace.createSync('/go');
   await within(DEADLINE_MS, 'it ends by itself', exited);
 });
 
-sessions('an ended session stays so, in every view, at every position', async () => {
+sessions('an ended session stays ended in every view and at every position', async () => {
   const tango = await logs.open({ compaction: false });
   const other = await logs.attach(tango);
   const [one, same] = [await tango.namespace('n'), await other.namespace('n')];
@@ -178,7 +180,7 @@ sessions('an ended session stays so, in every view, at every position', async ()
   same.createSync('/p');
   await one.endSession(session, false);
   const position = tango.log.tailSync();
-  // The other client has not played that yet.
+  // The other client has not yet played the end of its session.
   const promised = same.create('/late', 1, EPHEMERAL);
   assert.is(await codeOf(() => promised), 'ERR_SESSION_EXPIRED');
   assert.is.not(same.session, session);
@@ -195,7 +197,7 @@ sessions('an ended session stays so, in every view, at every position', async ()
   assert.is(tango.log.tailSync(), tail, 'it is not ended twice');
 });
 
-sessions('in each way to call, what belongs to an ended session is refused', async () => {
+sessions('every form of the call rejects an ephemeral node of an ended session', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const [one, same] = [await tango.namespace('n'), await other.namespace('n')];
@@ -217,20 +219,23 @@ sessions('in each way to call, what belongs to an ended session is refused', asy
   assert.equal(one.children('/'), ['e']);
 });
 
-sessions('a client that closes gives up what it holds at once, and leaves the rest', async () => {
-  const tango = await logs.open();
-  const namespace = await tango.namespace('n');
-  const other: Tango = await logs.attach(tango);
-  const same = await other.namespace('n');
-  same.createSync('/p');
-  same.createSync('/p/e', 1, EPHEMERAL);
-  namespace.createSync('/p/mine', 1, EPHEMERAL);
-  await other.close();
-  assert.equal(namespace.children('/p'), ['mine']);
-});
+sessions(
+  'closing a client immediately deletes its ephemeral nodes, and no other nodes',
+  async () => {
+    const tango = await logs.open();
+    const namespace = await tango.namespace('n');
+    const other: Tango = await logs.attach(tango);
+    const same = await other.namespace('n');
+    same.createSync('/p');
+    same.createSync('/p/e', 1, EPHEMERAL);
+    namespace.createSync('/p/mine', 1, EPHEMERAL);
+    await other.close();
+    assert.equal(namespace.children('/p'), ['mine']);
+  },
+);
 
 for (const link of LINKS) {
-  sessions(`a client that has closed says no more that it lives: ${link}`, async () => {
+  sessions(`a closed client sends no more heartbeats: ${link}`, async () => {
     const tango = await logs.open({ link });
     const namespace = await tango.namespace('n');
     const other: Tango = await logs.attach(tango);
@@ -239,7 +244,8 @@ for (const link of LINKS) {
     const lock = await other.lock('l');
     for (let i = 0; i < 3; i++) void lock.acquire().catch(() => {});
     assert.ok(lock.tryAcquireSync() === undefined);
-    // What it plays while it closes, and what is asked for later, has sessions.
+    // Neither the entries that the client plays while closing nor its later calls may restart its
+    // heartbeat.
     namespace.createSync('/later', 1, EPHEMERAL);
     const { threads, views } = new LogMemory(tango.handle.buffers);
     const incarnation = Math.floor((same.session as number) / 2 ** 20);

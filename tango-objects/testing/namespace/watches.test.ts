@@ -1,4 +1,4 @@
-/** What docs/guides/namespace.md says of watches, by two clients on one thread. */
+/** Tests the watches that docs/guides/namespace.md describes, with two clients in one thread. */
 import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -35,7 +35,7 @@ async function two() {
   };
 }
 
-/** What a watch has told so far, and tells from now on. */
+/** Collects the events of a watch. */
 class Told {
   readonly #events: NodeEvent[] = [];
   readonly #watch: NodeWatch;
@@ -46,9 +46,9 @@ class Told {
     void this.#follow();
   }
 
-  /** Those since the last call. */
+  /** Returns the events since the last call. */
   async events(): Promise<NodeEvent[]> {
-    // On a busy machine they come in several turns.
+    // On a busy machine, the events arrive over several event-loop ticks.
     do await new Promise((resolve) => setImmediate(resolve));
     while (!this.#watch.isWaitedFor && !this.#hasEnded);
     return this.#events.splice(0);
@@ -68,7 +68,7 @@ class Told {
   }
 }
 
-/** undefined: it is not settled, though all microtasks have run. */
+/** Resolves to the promise's value, or to undefined if it is still pending after all microtasks have run. */
 function first<T>(promise: Promise<T>): Promise<T | undefined> {
   return Promise.race([
     promise,
@@ -113,7 +113,7 @@ const ONCE: Record<WatchKind, readonly (readonly [path: string, change: string, 
     ],
   };
 
-watches('one-time watches are those of ZooKeeper’s reads', async () => {
+watches("one-time watches fire for the same events as ZooKeeper's", async () => {
   for (const [kind, rows] of Object.entries(ONCE)) {
     for (const [path, change, type] of rows) {
       const { tango, one, same } = await two();
@@ -125,14 +125,14 @@ watches('one-time watches are those of ZooKeeper’s reads', async () => {
       const event = await first(told);
       const words = `${kind} of ${path}: ${change}`;
       assert.equal(event, type && { type, path, position }, words);
-      // A client that waits for nothing any more does not keep anything.
+      // This further change may fire a watch that is still pending. Its result is ignored.
       same.setSync('/a', 'again');
       if (event === undefined) void told.catch(() => {});
     }
   }
 });
 
-watches('a watch tells nothing of what had happened before it was set', async () => {
+watches('a watch reports no changes from before it was created', async () => {
   const { one, same } = await two();
   same.createSync('/old');
   same.deleteSync('/old');
@@ -143,13 +143,13 @@ watches('a watch tells nothing of what had happened before it was set', async ()
   await watch.return();
 });
 
-watches('a one-time watch is told once, in the order of the log', async () => {
+watches('a one-time watch fires once, in log order', async () => {
   const { one, same } = await two();
   one.createSync('/a');
   const data = one.watchOnce('/a', 'data');
   const again = one.watchOnce('/a', 'data');
   for (let i = 0; i < 3; i++) same.setSync('/a', i);
-  const [told, other] = [await within(DEADLINE_MS, 'told', data), await again];
+  const [told, other] = [await within(DEADLINE_MS, 'the event', data), await again];
   assert.equal([told.type, told], ['changed', other]);
   assert.is(one.exists('/a')?.version, 3);
   const next = one.watchOnce('/a', 'data');
@@ -158,7 +158,7 @@ watches('a one-time watch is told once, in the order of the log', async () => {
   assert.is((await within(DEADLINE_MS, 'deleted', next)).type, 'deleted');
 });
 
-watches('only a node that is there has data and children to be watched', async () => {
+watches('data and children watches require an existing node', async () => {
   const { one, same } = await two();
   for (const kind of ['data', 'children'] as const) {
     assert.is(await codeOf(() => one.watchOnce('/a', kind)), 'ERR_NO_NODE');
@@ -173,70 +173,73 @@ watches('only a node that is there has data and children to be watched', async (
   );
 });
 
-watches('a persistent watch is told everything of its node, own changes as well', async () => {
-  const { one, same } = await two();
-  const told = new Told(one.watch('/a'));
-  for (const by of [same, one]) {
-    by.createSync('/a');
-    by.createSync('/a/b');
-    by.createSync('/ab');
-    by.setSync('/a/b', 1);
-    by.setSync('/a', 1);
-    by.deleteSync('/a/b');
-    by.deleteSync('/a');
-    by.deleteSync('/ab');
-  }
-  const round = ['created /a', 'children /a', 'changed /a', 'children /a', 'deleted /a'];
-  assert.equal(await told.words(), [...round, ...round]);
-  assert.equal(await told.words(), []);
-});
-
-watches('a recursive watch is told of the node and all below, and of no children', async () => {
-  const { one, same } = await two();
-  const told = new Told(one.watch('/a', { recursive: true }));
-  const root = new Told(one.watch('/', { recursive: true }));
-  same.createSync('/a');
-  same.createSync('/a/', 1, SEQUENTIAL);
-  same.createSync('/ab');
-  same.multiSync([{ create: '/a/c' }, { create: '/a/c/d' }, { set: '/a/c/d', data: 1 }]);
-  same.deleteSync('/a/c/d');
-  same.setSync('/', 1);
-  one.exists('/');
-  const below = [
-    ...['created /a', 'created /a/0000000000', 'created /a/c', 'created /a/c/d'],
-    ...['changed /a/c/d', 'deleted /a/c/d'],
-  ];
-  assert.equal(await told.words(), below);
-  below.splice(2, 0, 'created /ab');
-  assert.equal(await root.words(), [...below, 'changed /']);
-});
-
 watches(
-  'no client has to read: the one that waits is told, in another client as well',
+  "a persistent watch reports every event of its node, including the thread's own changes",
   async () => {
     const { one, same } = await two();
-    const watch = one.watch('/', { recursive: true });
-    const seen: string[] = [];
-    const reading = (async () => {
-      for await (const { type, path } of watch) {
-        seen.push(`${type} ${path}`);
-        if (type === 'deleted') break;
-      }
-    })();
-    for (let i = 0; i < 5; i++) {
-      await same.create(`/${i}`);
-      await new Promise((resolve) => setImmediate(resolve));
+    const told = new Told(one.watch('/a'));
+    for (const by of [same, one]) {
+      by.createSync('/a');
+      by.createSync('/a/b');
+      by.createSync('/ab');
+      by.setSync('/a/b', 1);
+      by.setSync('/a', 1);
+      by.deleteSync('/a/b');
+      by.deleteSync('/a');
+      by.deleteSync('/ab');
     }
-    await same.delete('/0');
-    await within(DEADLINE_MS, 'the loop ends', reading);
-    const created = Array.from({ length: 5 }, (_, i) => `created /${i}`);
-    assert.equal(seen, [...created, 'deleted /0']);
-    same.createSync('/later');
-    assert.equal(await watch.next(), { done: true, value: undefined });
+    const round = ['created /a', 'children /a', 'changed /a', 'children /a', 'deleted /a'];
+    assert.equal(await told.words(), [...round, ...round]);
+    assert.equal(await told.words(), []);
   },
 );
 
-watches('an event is there before a read shows what it tells', async () => {
+watches(
+  'a recursive watch reports the node and its descendants, without children events',
+  async () => {
+    const { one, same } = await two();
+    const told = new Told(one.watch('/a', { recursive: true }));
+    const root = new Told(one.watch('/', { recursive: true }));
+    same.createSync('/a');
+    same.createSync('/a/', 1, SEQUENTIAL);
+    same.createSync('/ab');
+    same.multiSync([{ create: '/a/c' }, { create: '/a/c/d' }, { set: '/a/c/d', data: 1 }]);
+    same.deleteSync('/a/c/d');
+    same.setSync('/', 1);
+    one.exists('/');
+    const below = [
+      ...['created /a', 'created /a/0000000000', 'created /a/c', 'created /a/c/d'],
+      ...['changed /a/c/d', 'deleted /a/c/d'],
+    ];
+    assert.equal(await told.words(), below);
+    below.splice(2, 0, 'created /ab');
+    assert.equal(await root.words(), [...below, 'changed /']);
+  },
+);
+
+watches("a waiting watch receives another client's changes without any read", async () => {
+  const { one, same } = await two();
+  const watch = one.watch('/', { recursive: true });
+  const seen: string[] = [];
+  const reading = (async () => {
+    for await (const { type, path } of watch) {
+      seen.push(`${type} ${path}`);
+      if (type === 'deleted') break;
+    }
+  })();
+  for (let i = 0; i < 5; i++) {
+    await same.create(`/${i}`);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  await same.delete('/0');
+  await within(DEADLINE_MS, 'the loop ends', reading);
+  const created = Array.from({ length: 5 }, (_, i) => `created /${i}`);
+  assert.equal(seen, [...created, 'deleted /0']);
+  same.createSync('/later');
+  assert.equal(await watch.next(), { done: true, value: undefined });
+});
+
+watches('an event is delivered before a read shows its change', async () => {
   const { one, same } = await two();
   one.createSync('/a', 0);
   const watch = one.watch('/a');
@@ -244,14 +247,14 @@ watches('an event is there before a read shows what it tells', async () => {
   const waiting = watch.next().then(({ value }) => order.push(`event ${value?.type}`));
   same.setSync('/a', 1);
   assert.is(one.get('/a').data, 1);
-  // A client that learns of the read later than this turn learns of the event first.
+  // Code that continues after the read, even one microtask later, runs after the event was delivered.
   await Promise.resolve().then(() => order.push('read'));
-  await within(DEADLINE_MS, 'told', waiting);
+  await within(DEADLINE_MS, 'the event', waiting);
   assert.equal(order, ['event changed', 'read']);
   same.setSync('/a', 2);
   const { mzxid } = one.get('/a').stat;
   const { value } = await watch.next();
-  assert.is(value?.position, mzxid, 'kept until it is asked for');
+  assert.is(value?.position, mzxid, 'the event was buffered');
   const [early, late] = [watch.next(), watch.next()];
   same.setSync('/a', 3);
   same.deleteSync('/a');
@@ -262,7 +265,7 @@ watches('an event is there before a read shows what it tells', async () => {
   );
 });
 
-watches('a client that reads in the same turn misses nothing', async () => {
+watches('a client that reads and watches in the same tick misses no change', async () => {
   const { one, same } = await two();
   one.createSync('/n', 0);
   const LAST = 40;
@@ -283,119 +286,128 @@ watches('a client that reads in the same turn misses nothing', async () => {
   const { mzxid } = one.get('/n').stat;
   same.setSync('/n', 'since the read');
   const told = one.watchOnce('/n', 'data');
-  assert.ok((await within(DEADLINE_MS, 'told', told)).position > mzxid);
+  assert.ok((await within(DEADLINE_MS, 'the event', told)).position > mzxid);
 });
 
-watches('events are those of the feed, in its order, whichever client changes what', async () => {
-  const { tango, name, one, same } = await two();
-  const from = tango.log.tailSync();
-  const watch = new Told(one.watch('/', { recursive: true }));
-  const work = async (namespace: TangoNamespace, salt: number) => {
-    for (let i = 0; i < 30; i++) {
-      const path = `/${(i * salt) % 5}`;
-      const isThere = namespace.exists(path) !== undefined;
-      const change = isThere
-        ? i % 2 === 0
-          ? namespace.delete(path)
-          : namespace.set(path, i)
-        : namespace.create(path);
-      await change.catch(() => {});
+watches(
+  'events match the change feed and its order, whichever client makes the changes',
+  async () => {
+    const { tango, name, one, same } = await two();
+    const from = tango.log.tailSync();
+    const watch = new Told(one.watch('/', { recursive: true }));
+    const work = async (namespace: TangoNamespace, salt: number) => {
+      for (let i = 0; i < 30; i++) {
+        const path = `/${(i * salt) % 5}`;
+        const isThere = namespace.exists(path) !== undefined;
+        const change = isThere
+          ? i % 2 === 0
+            ? namespace.delete(path)
+            : namespace.set(path, i)
+          : namespace.create(path);
+        await change.catch(() => {});
+      }
+    };
+    await Promise.all([work(one, 3), work(same, 7), work(one, 4)]);
+    one.exists('/');
+    const told = await watch.events();
+    const nodes = new Set<string>();
+    const expected: NodeEvent[] = [];
+    const to = tango.log.tailSync();
+    for await (const { position, updates } of tango.changes({ objects: [name], from, to })) {
+      for (const { operation } of updates) {
+        const { create, set, delete: gone } = operation as Record<string, string | undefined>;
+        const path = (create ?? set ?? gone) as string;
+        if (nodes.has(path) === (create !== undefined)) continue;
+        const type = create ? 'created' : set ? 'changed' : 'deleted';
+        if (type === 'deleted') nodes.delete(path);
+        else nodes.add(path);
+        expected.push({ type, path, position });
+      }
     }
-  };
-  await Promise.all([work(one, 3), work(same, 7), work(one, 4)]);
-  one.exists('/');
-  const told = await watch.events();
-  const nodes = new Set<string>();
-  const expected: NodeEvent[] = [];
-  const to = tango.log.tailSync();
-  for await (const { position, updates } of tango.changes({ objects: [name], from, to })) {
-    for (const { operation } of updates) {
-      const { create, set, delete: gone } = operation as Record<string, string | undefined>;
-      const path = (create ?? set ?? gone) as string;
-      if (nodes.has(path) === (create !== undefined)) continue;
-      const type = create ? 'created' : set ? 'changed' : 'deleted';
-      if (type === 'deleted') nodes.delete(path);
-      else nodes.add(path);
-      expected.push({ type, path, position });
+    assert.ok(expected.length > 30, `${expected.length} events`);
+    assert.equal(told, expected);
+  },
+);
+
+watches(
+  'atomic changes are reported at one position, and failed changes are not reported',
+  async () => {
+    const { tango, one, same } = await two();
+    const told = new Told(one.watch('/', { recursive: true }));
+    await codeOf(() => same.multi([{ create: '/a' }, { create: '/a' }]));
+    const body = (): void => {
+      one.createSync('/b');
+      one.createSync('/b/c');
+      one.setSync('/b', one.children('/b'));
+    };
+    const thrown = (): void => {
+      body();
+      throw new Error('thrown by the body');
+    };
+    assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
+    assert.equal(await told.events(), []);
+    const position = tango.log.tailSync();
+    tango.transactSync(body);
+    const [b, c] = ['/b', '/b/c'];
+    assert.equal(await told.events(), [
+      { type: 'created', path: b, position },
+      { type: 'created', path: c, position },
+      { type: 'changed', path: b, position },
+    ]);
+  },
+);
+
+watches(
+  'a watch ends with its signal, return(), its scope, or the closing of the log',
+  async () => {
+    const { tango, one, same } = await two();
+    const late = await logs.attach(tango);
+    const ending = await late.namespace(one.name);
+    const stop = new AbortController();
+    const { signal } = stop;
+    const aborted = [one.watch('/', { signal }), one.watch('/', { signal, recursive: true })];
+    const told = [aborted[0].next(), one.watchOnce('/no', 'exists', { signal })].map((next) =>
+      codeOf(() => next),
+    );
+    const ended = ending.watch('/no').next();
+    const closed = codeOf(() => ending.watchOnce('/no', 'exists'));
+    same.createSync('/a');
+    one.exists('/');
+    assert.is(await told[0], 'none', 'delivered before the abort');
+    stop.abort(new Error('enough'));
+    assert.is(await told[1], 'ERR_ABORTED');
+    for (const watch of aborted) assert.is(await codeOf(() => watch.next()), 'ERR_ABORTED');
+    assert.is(await codeOf(() => one.watch('/', { signal })), 'ERR_ABORTED');
+    assert.is(await codeOf(() => one.watchOnce('/', 'data', { signal })), 'ERR_ABORTED');
+    let watch: NodeWatch;
+    {
+      await using scoped = one.watch('/');
+      watch = scoped;
     }
-  }
-  assert.ok(expected.length > 30, `${expected.length} events`);
-  assert.equal(told, expected);
-});
+    const later = new AbortController();
+    const returned = one.watch('/', { signal: later.signal });
+    const waiting = returned.next();
+    const once = one.watchOnce('/', 'data', { signal: later.signal });
+    assert.is(getEventListeners(later.signal, 'abort').length, 1, 'one for both');
+    await returned.return();
+    one.setSync('/', 1);
+    await once;
+    assert.equal(getEventListeners(later.signal, 'abort'), [], 'no listener remains');
+    assert.equal(
+      [await waiting, await watch.next()],
+      [
+        { done: true, value: undefined },
+        { done: true, value: undefined },
+      ],
+    );
+    await late.close();
+    assert.equal(await within(DEADLINE_MS, 'the end', ended), { done: true, value: undefined });
+    assert.is(await within(DEADLINE_MS, 'the log is closed', closed), 'ERR_CLOSED');
+    assert.is(await codeOf(() => ending.watchOnce('/', 'exists')), 'ERR_CLOSED', 'nor later');
+  },
+);
 
-watches('what takes effect together is told together, and what does not is not', async () => {
-  const { tango, one, same } = await two();
-  const told = new Told(one.watch('/', { recursive: true }));
-  await codeOf(() => same.multi([{ create: '/a' }, { create: '/a' }]));
-  const body = (): void => {
-    one.createSync('/b');
-    one.createSync('/b/c');
-    one.setSync('/b', one.children('/b'));
-  };
-  const thrown = (): void => {
-    body();
-    throw new Error('thrown by the body');
-  };
-  assert.throws(() => tango.transactSync(thrown), /thrown by the body/);
-  assert.equal(await told.events(), []);
-  const position = tango.log.tailSync();
-  tango.transactSync(body);
-  const [b, c] = ['/b', '/b/c'];
-  assert.equal(await told.events(), [
-    { type: 'created', path: b, position },
-    { type: 'created', path: c, position },
-    { type: 'changed', path: b, position },
-  ]);
-});
-
-watches('ends with its signal, return(), its scope, and the log', async () => {
-  const { tango, one, same } = await two();
-  const late = await logs.attach(tango);
-  const ending = await late.namespace(one.name);
-  const stop = new AbortController();
-  const { signal } = stop;
-  const aborted = [one.watch('/', { signal }), one.watch('/', { signal, recursive: true })];
-  const told = [aborted[0].next(), one.watchOnce('/no', 'exists', { signal })].map((next) =>
-    codeOf(() => next),
-  );
-  const ended = ending.watch('/no').next();
-  const closed = codeOf(() => ending.watchOnce('/no', 'exists'));
-  same.createSync('/a');
-  one.exists('/');
-  assert.is(await told[0], 'none', 'told in time');
-  stop.abort(new Error('enough'));
-  assert.is(await told[1], 'ERR_ABORTED');
-  for (const watch of aborted) assert.is(await codeOf(() => watch.next()), 'ERR_ABORTED');
-  assert.is(await codeOf(() => one.watch('/', { signal })), 'ERR_ABORTED');
-  assert.is(await codeOf(() => one.watchOnce('/', 'data', { signal })), 'ERR_ABORTED');
-  let watch: NodeWatch;
-  {
-    await using scoped = one.watch('/');
-    watch = scoped;
-  }
-  const later = new AbortController();
-  const returned = one.watch('/', { signal: later.signal });
-  const waiting = returned.next();
-  const once = one.watchOnce('/', 'data', { signal: later.signal });
-  assert.is(getEventListeners(later.signal, 'abort').length, 1, 'one for both');
-  await returned.return();
-  one.setSync('/', 1);
-  await once;
-  assert.equal(getEventListeners(later.signal, 'abort'), [], 'nothing is left of them');
-  assert.equal(
-    [await waiting, await watch.next()],
-    [
-      { done: true, value: undefined },
-      { done: true, value: undefined },
-    ],
-  );
-  await late.close();
-  assert.equal(await within(DEADLINE_MS, 'the end', ended), { done: true, value: undefined });
-  assert.is(await within(DEADLINE_MS, 'the log is closed', closed), 'ERR_CLOSED');
-  assert.is(await codeOf(() => ending.watchOnce('/', 'exists')), 'ERR_CLOSED', 'nor later');
-});
-
-watches('nothing is watched in the body of a transaction', async () => {
+watches('rejects a watch inside a transaction', async () => {
   const { tango, one } = await two();
   const outside = one.watch('/');
   const codes: Promise<string>[] = [];
@@ -406,13 +418,13 @@ watches('nothing is watched in the body of a transaction', async () => {
     one.createSync('/a');
   });
   assert.equal(await Promise.all(codes), ['ERR_UNSUPPORTED']);
-  // What is refused fails the body: no caller would hear of a promise.
+  // The call throws synchronously, because a rejected promise would go unnoticed in a transaction.
   assert.throws(() => tango.transactSync(() => void one.watchOnce('/', 'data')), /transaction/);
   one.createSync('/b');
-  assert.is((await within(DEADLINE_MS, 'told', outside.next())).value?.type, 'children');
+  assert.is((await within(DEADLINE_MS, 'the event', outside.next())).value?.type, 'children');
 });
 
-watches('a view that begins at a checkpoint tells the differences', async () => {
+watches('a view that restarts from a checkpoint reports the differences', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20, compaction: false });
   const other = await logs.attach(tango);
   const [one, behind] = [await tango.namespace('n'), await other.namespace('n')];
@@ -420,7 +432,7 @@ watches('a view that begins at a checkpoint tells the differences', async () => 
     one.createSync(path);
   }
   behind.exists('/');
-  // No client waits for events yet: the view would follow.
+  // Nothing waits for events yet, because waiting would keep the view up to date.
   const watches = [behind.watch('/', { recursive: true }), behind.watch('/a')];
   const filler = await tango.register<string>('filler');
   one.setSync('/a', 1);
@@ -430,7 +442,7 @@ watches('a view that begins at a checkpoint tells the differences', async () => 
   one.deleteSync('/passing');
   one.createSync('/new');
   one.createSync('/a/c');
-  // Never so far behind otherwise: the entries it would play have to be gone.
+  // The view restarts from a checkpoint only if it is far behind and the entries that it needs are trimmed.
   for (let i = 0; i < 5000; i++) filler.setSync('x');
   await tango.forget(await tango.checkpoint());
   one.setSync('/a', 'behind it');
@@ -441,7 +453,7 @@ watches('a view that begins at a checkpoint tells the differences', async () => 
     told.map(({ type, path }) => `${type} ${path}`),
     [
       ...['changed /a', 'deleted /again/x', 'deleted /again', 'created /again'],
-      // As late as they can have been.
+      // These deletions are reported at the latest position at which they can have happened.
       ...['deleted /gone/y', 'deleted /gone', 'created /new', 'created /a/c', 'changed /a'],
     ],
   );

@@ -1,7 +1,7 @@
 /**
- * Pools whose threads are ended: by a signal, by their tasks, by close. Nothing is left of them: no thread,
- * no place among the attached, no half of a transaction, nothing that keeps the log from being trimmed.
- * `ABORTS=` has more of them, `SEED=` repeats their times.
+ * Tests pools whose threads are terminated by a signal, by their tasks or by close(). Such a thread must
+ * leave nothing behind: no slot under `attachMax`, no partial transaction and no hold on the log. `ABORTS`
+ * sets the number of aborts, and `SEED` reproduces their timing.
  */
 import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -53,7 +53,7 @@ async function thrownTango(promise: Promise<unknown>): Promise<TangoError> {
   return error as TangoError;
 }
 
-/** Entries of a folder of /proc; 0 where there is none. */
+/** Counts the entries of a folder in /proc. Returns 0 if the folder does not exist. */
 function count(folder: string): number {
   try {
     return readdirSync(folder).length;
@@ -89,7 +89,7 @@ inLongRun(deaths)('a task that is aborted while it waits is not run', async () =
 async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<void> {
   console.log(`SEED=${SEED}`);
   const random = new Random(SEED, link);
-  // No more places than the pool has threads: a new one waits for that of a dead one.
+  // `attachMax` has no spare slots, so a new thread must wait until a dead thread's slot is freed.
   const tango = await logs.open({ attachMax: 3, link });
   const pool = tango.pool<Tasks>({ module: MODULE, maxThreads: 2, minThreads: 2 });
   const accounts = await tango.map<string, number>('accounts');
@@ -111,7 +111,7 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
     const stands = progress.value;
     assert.is(sum(), 500);
     await pause(3);
-    assert.is(progress.value, stands, 'nothing came of a task after its end');
+    assert.is(progress.value, stands, 'an aborted task has no later effects');
   }
   await pool.run('transfer', { from: 'a0', to: 'a1', amount: 1 });
   assert.is(sum(), 500);
@@ -130,7 +130,7 @@ for (const link of LINKS) {
   );
 }
 
-deaths('a task that is ended leaves no lock behind', async () => {
+deaths('a terminated task releases its lock', async () => {
   const { tango, pool } = await openPool({ maxThreads: 1 });
   const lock = await tango.lock('lock');
   const controller = new AbortController();
@@ -146,7 +146,7 @@ deaths('a task that is ended leaves no lock behind', async () => {
 });
 
 for (const how of someOf(['memory', 'uncaught', 'exit'] as const, 1)) {
-  deaths(`goes on with a new thread after a task has died: ${how}`, async () => {
+  deaths(`continues with a new thread after a task has died: ${how}`, async () => {
     const limits = { maxOldGenerationSizeMb: 24, maxYoungGenerationSizeMb: 4 };
     const resourceLimits = how === 'memory' ? limits : {};
     const { tango, pool } = await openPool({ maxThreads: 1, resourceLimits });
@@ -159,13 +159,13 @@ for (const how of someOf(['memory', 'uncaught', 'exit'] as const, 1)) {
     assert.instance(error.cause, Error);
     if (how === 'uncaught') assert.match((error.cause as Error).message, /no handler catches this/);
     assert.not.equal(await soon('the next task', waiting), first);
-    assert.is((await tango.counter('sum')).value, 3, 'what it had changed before stays');
+    assert.is((await tango.counter('sum')).value, 3, 'its earlier changes remain');
     assert.equal([pool.stats().exits, pool.stats().threads], [1, 1]);
-    await until('it is attached no more', () => tango.stats().attached === 2);
+    await until('the dead thread is detached', () => tango.stats().attached === 2);
   });
 }
 
-inLongRun(deaths)('fails what waits for a thread that cannot start', async () => {
+inLongRun(deaths)('rejects the tasks that wait for a thread that cannot start', async () => {
   const { pool } = await openPool({
     minThreads: 0,
     module: 'data:text/javascript,process.exit(5)',
@@ -180,7 +180,7 @@ inLongRun(deaths)('fails what waits for a thread that cannot start', async () =>
   assert.equal([pool.stats().threads, pool.stats().running], [0, 0]);
 });
 
-deaths('close awaits what runs and waits, and refuses the rest', async () => {
+deaths('close() waits for running and queued tasks, and rejects new tasks', async () => {
   const { tango, pool } = await openPool({ maxThreads: 1 });
   const gate = await tango.register<string>('gate');
   const tasks = [pool.run('hold', 'gate'), pool.run('same', 2)];
@@ -191,12 +191,12 @@ deaths('close awaits what runs and waits, and refuses the rest', async () => {
   await soon('it is closed', closing);
   assert.is(pool.stats().threads, 0);
   await pool.close();
-  // The log is as open as before.
+  // The log is still open.
   assert.is(await (await tango.counter('sum')).add(1), 1);
 });
 
 for (const options of [{ drain: false }, { timeoutMs: 30 }]) {
-  deaths(`close ends what still runs and waits: ${JSON.stringify(options)}`, async () => {
+  deaths(`close() terminates the remaining tasks: ${JSON.stringify(options)}`, async () => {
     const { tango, pool } = await openPool({ maxThreads: 1 });
     const began = await tango.counter('began');
     const tasks = [thrownTango(pool.run('hold', 'gate')), thrownTango(pool.run('add', 1))];
@@ -209,7 +209,7 @@ for (const options of [{ drain: false }, { timeoutMs: 30 }]) {
   });
 }
 
-inLongRun(deaths)('a Tango that closes closes its pools first', async () => {
+inLongRun(deaths)('closing the log closes its pools first', async () => {
   const { tango, pool } = await openPool();
   const idle = tango.pool<Tasks>({ module: MODULE, maxThreads: 1 });
   const tasks = [1, 2, 3, 4].map((amount) => pool.run('add', amount));
@@ -229,7 +229,7 @@ inLongRun(deaths)('a Tango that closes closes its pools first', async () => {
 });
 
 inLongRun(deaths)(
-  'a thread that finds no room to attach says so to its task, and tries again',
+  'a thread that cannot attach rejects its task, and retries for the next task',
   async () => {
     const tango = await logs.open({ attachMax: 2 });
     const pool = tango.pool<Tasks>({ module: MODULE, maxThreads: 1, minThreads: 0 });
@@ -241,17 +241,17 @@ inLongRun(deaths)(
   },
 );
 
-inLongRun(deaths)('threads beyond minThreads end when they have nothing to do', async () => {
+inLongRun(deaths)('idle threads beyond minThreads exit', async () => {
   const { tango, pool } = await openPool({ minThreads: 0, idleTimeoutMs: 20 });
   await Promise.all([pool.run('add', 1), pool.run('add', 2)]);
-  await until('all have ended', () => pool.stats().threads === 0);
+  await until('all threads have exited', () => pool.stats().threads === 0);
   await until('no other thread is attached', () => tango.stats().attached === 1);
   await pool.run('add', 3);
   assert.is((await tango.counter('sum')).value, 6);
   assert.is(pool.stats().exits, 0);
 });
 
-inLongRun(deaths)('pools that come, are aborted and go leave nothing', async () => {
+inLongRun(deaths)('repeatedly creating, aborting and closing pools leaks nothing', async () => {
   const tango = await logs.open();
   const cycle = async (): Promise<void> => {
     const pool = tango.pool<Tasks>({ module: MODULE, maxThreads: 1 });
@@ -261,7 +261,7 @@ inLongRun(deaths)('pools that come, are aborted and go leave nothing', async () 
     const running = thrownTango(pool.run('transferForEver', true, { signal }));
     await pause(5);
     controller.abort();
-    // Another thread starts just now: it may be ended only when it has loaded.
+    // A replacement thread is starting now, and must not be terminated until it has loaded.
     await soon('the close', pool.close({ drain: false }));
     assert.ok(['ERR_ABORTED', 'ERR_CLOSED'].includes((await running).code));
     assert.is(pool.stats().threads, 0);
@@ -278,30 +278,33 @@ inLongRun(deaths)('pools that come, are aborted and go leave nothing', async () 
   for (let i = 0; i < cycles; i++) await cycle();
   const after = footprint();
   const text = `${JSON.stringify(before)} then ${JSON.stringify(after)}`;
-  // One of each a cycle would be more.
+  // A leak of one per cycle would exceed this margin.
   assert.ok(after.threads <= before.threads + 2, text);
   assert.ok(after.descriptors <= before.descriptors + 2, text);
   assert.ok(after.resources <= before.resources + 2, text);
 });
 
-inLongRun(deaths)('an idle pool lets the process exit, a task does not', async () => {
-  const text = `
+inLongRun(deaths)(
+  'an idle pool lets the process exit, but a running task keeps it alive',
+  async () => {
+    const text = `
     import { open } from '${new URL(`../../../index${EXTENSION}`, import.meta.url)}';
     const tango = await open({ logBytes: 65536, entryBytesMax: 64, link: 'direct' });
     const pool = tango.pool({ module: '${MODULE}', minThreads: 2, maxThreads: 2 });
     pool.run('add', 5).then(() => console.log('ended'));
   `;
-  const args = ['--input-type=module', '--eval', text];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  let output = '';
-  child.stdout.on('data', (chunk) => {
-    output += chunk;
-  });
-  const code = await soon(
-    'the end of the process',
-    new Promise((resolve) => child.once('close', resolve)),
-  );
-  assert.equal([code, output.trim()], [0, 'ended']);
-});
+    const args = ['--input-type=module', '--eval', text];
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    let output = '';
+    child.stdout.on('data', (chunk) => {
+      output += chunk;
+    });
+    const code = await soon(
+      'the end of the process',
+      new Promise((resolve) => child.once('close', resolve)),
+    );
+    assert.equal([code, output.trim()], [0, 'ended']);
+  },
+);
 
 deaths.run();

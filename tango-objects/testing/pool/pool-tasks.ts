@@ -1,9 +1,10 @@
-/** For tests: the tasks of a pool. */
+/** The task module of the pool tests. */
 import { threadId } from 'node:worker_threads';
 import type * as errors from '../../../common/tango-error.ts';
 import type { Tango } from '../../tango.ts';
 
-// As a user's tasks have it: the package's own, which is not that of the separate modules.
+// Imports TangoError as a user's tasks would: from the package entry, whose class differs from the class in
+// the separate modules.
 const packageEntry = new URL('../../../index.js', import.meta.url).href;
 const { TangoError } = (await import(packageEntry)) as typeof errors;
 
@@ -13,7 +14,7 @@ export interface Transfer {
   readonly amount: number;
 }
 
-/** Resolves to what is left. */
+/** Resolves to the remaining balance of `from`. */
 export async function transfer(tango: Tango, { from, to, amount }: Transfer): Promise<number> {
   const accounts = await tango.map<string, number>('accounts');
   return tango.transact(() => {
@@ -24,7 +25,7 @@ export async function transfer(tango: Tango, { from, to, amount }: Transfer): Pr
   });
 }
 
-/** Never ends by itself: transactions one after the other, blocking or not. */
+/** Runs blocking or async transactions forever. */
 export async function transferForEver(tango: Tango, blocking: boolean): Promise<never> {
   const accounts = await tango.map<string, number>('accounts');
   const cursor = await tango.counter('progress');
@@ -69,7 +70,7 @@ class QuotaError extends Error {
   readonly limit = 3;
 }
 
-/** Throws, in a way that is asked for. */
+/** Throws the kind of value that `how` names. */
 export async function fail(tango: Tango, how: string): Promise<never> {
   switch (how) {
     case 'tango': {
@@ -100,14 +101,17 @@ export async function fail(tango: Tango, how: string): Promise<never> {
   }
 }
 
-/** Takes the lock, and keeps it. */
+/** Acquires the lock and never releases it. */
 export async function keepLock(tango: Tango, name: string): Promise<never> {
   const lock = await tango.lock(name);
   await lock.acquire();
   return hold(tango, 'never') as Promise<never>;
 }
 
-/** Awaits nothing of what it changes; `how`: what becomes of the task. */
+/**
+ * Makes changes without awaiting them. `how` selects whether the task returns, throws or has a failing
+ * change.
+ */
 export async function changeUnawaited(
   tango: Tango,
   { key, how }: { readonly key: string; readonly how: 'return' | 'throw' | 'fail' },
@@ -121,7 +125,7 @@ export async function changeUnawaited(
   return key;
 }
 
-/** Leaves something to do behind. */
+/** Schedules a change for after the task has returned. */
 export async function addLater(tango: Tango, amount: number): Promise<void> {
   const counter = await tango.counter('sum');
   AbortSignal.timeout(20).onabort = () => void counter.add(amount);
@@ -131,7 +135,7 @@ function raise(message: string): never {
   throw new Error(message);
 }
 
-/** Ends its thread. */
+/** Kills its own thread. */
 export async function die(tango: Tango, how: 'exit' | 'memory' | 'uncaught'): Promise<void> {
   const counter = await tango.counter('sum');
   await counter.add(1);
@@ -146,7 +150,7 @@ export async function close(tango: Tango): Promise<void> {
   await tango.close();
 }
 
-/** Until the test lets it go: the register is not 'wait' any more. */
+/** Runs until the test sets the register `name` to 'go'. */
 export async function hold(tango: Tango, name: string): Promise<string> {
   const gate = await tango.register<string>(name);
   const began = await tango.counter('began');
@@ -157,7 +161,7 @@ export async function hold(tango: Tango, name: string): Promise<string> {
   return name;
 }
 
-/** A pool of its own, in a thread of a pool. */
+/** Runs a task in a nested pool. */
 export async function nested(tango: Tango, module: string): Promise<number> {
   const pool = tango.pool<typeof import('./pool-tasks.ts')>({ module, maxThreads: 1 });
   try {
@@ -167,14 +171,14 @@ export async function nested(tango: Tango, module: string): Promise<number> {
   }
 }
 
-/** No task: it takes no log. */
+/** Not a task, because its first parameter is not a Tango. */
 export function plus(a: number, b: number): number {
   return a + b;
 }
 
 export const LIMIT = 7;
 
-/** What the thread was started with. */
+/** Returns the thread's Node options and the environment variable `A`. */
 export function surroundings(): unknown[] {
   return [process.execArgv, process.env.A];
 }

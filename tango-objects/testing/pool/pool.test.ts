@@ -1,4 +1,4 @@
-/** Pools whose threads are attached to a log: tasks, their errors, limits and deaths. */
+/** Tests pools: tasks, their errors, and limits. */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
@@ -31,7 +31,7 @@ function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
-/** What `promise` rejects with. */
+/** Resolves to the reason with which `promise` rejects. */
 async function thrown(promise: Promise<unknown>): Promise<unknown> {
   return promise.then(
     (value) => {
@@ -47,7 +47,10 @@ async function thrownTango(promise: Promise<unknown>): Promise<TangoError> {
   return error as TangoError;
 }
 
-/** Tasks that run until `name` is let go; resolves once they do. */
+/**
+ * Starts one task per name, each of which runs until release() is called. Resolves once they are all
+ * running.
+ */
 async function holding(tango: Tango, pool: TangoPool<Tasks>, names: readonly string[]) {
   const began = await tango.counter('began');
   const before = began.value;
@@ -59,7 +62,7 @@ async function holding(tango: Tango, pool: TangoPool<Tasks>, names: readonly str
   return { held, release };
 }
 
-/** For tests that leave it as it was. */
+/** A pool that is shared by the tests that do not damage it. */
 let shared: TangoPool<Tasks>;
 let sharedTango: Tango;
 const sharedLogs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
@@ -82,10 +85,10 @@ pools('runs a task with the log of its thread, and resolves to its result', asyn
   assert.equal([accounts.get('a'), accounts.get('b')], [70, 30]);
   assert.is(await pool.run('bytesOf', new ArrayBuffer(5)), 5);
   await pool.close();
-  await until('its threads are attached no more', () => tango.stats().attached === 1);
+  await until('its threads are detached', () => tango.stats().attached === 1);
 });
 
-pools('hands inputs and results over as postMessage does', async () => {
+pools('copies inputs and results as postMessage does', async () => {
   const value = {
     map: new Map<unknown, unknown>([['k', new Date(5)]]),
     big: 2n ** 70n,
@@ -102,7 +105,7 @@ pools('hands inputs and results over as postMessage does', async () => {
   assert.is(moved.byteLength, 0, 'it was moved');
 });
 
-pools('says what cannot be cloned, and loses no thread to it', async () => {
+pools('rejects an input or result that cannot be cloned, without losing the thread', async () => {
   const [thread] = await shared.run('objectsOpen');
   const error = await thrownTango(shared.run('notCloneable'));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
@@ -119,18 +122,18 @@ pools('says what cannot be cloned, and loses no thread to it', async () => {
   assert.is(shared.stats().exits, 0);
 });
 
-pools('knows the tasks of the module, and names the nearest one', async () => {
+pools('rejects an unknown task, and suggests the nearest name', async () => {
   // @ts-expect-error no function of that name is exported
   const misspelt = await thrownTango(shared.run('tranfser', { from: 'a', to: 'b', amount: 1 }));
   assert.is(misspelt.code, 'ERR_INVALID_ARGUMENT');
   assert.match(misspelt.message, /task="tranfser" \(did you mean transfer\?\)/);
-  // @ts-expect-error exported, and no function
+  // @ts-expect-error exported, but not a function
   assert.is(await codeOf(() => shared.run('LIMIT')), 'ERR_INVALID_ARGUMENT');
   // @ts-expect-error inherited by every object
   assert.is(await codeOf(() => shared.run('hasOwnProperty')), 'ERR_INVALID_ARGUMENT');
-  // Not run: what the compiler refuses besides.
+  // These calls are never run. They check that the compiler rejects them.
   const refused = [
-    // @ts-expect-error takes no log
+    // @ts-expect-error its first parameter is not a Tango
     () => shared.run('plus', 1),
     // @ts-expect-error a field is missing
     () => shared.run('transfer', { from: 'a', to: 'b' }),
@@ -142,7 +145,7 @@ pools('knows the tasks of the module, and names the nearest one', async () => {
   assert.is(refused.length, 4);
 });
 
-inLongRun(pools)('says so when the module does not load', async () => {
+inLongRun(pools)('rejects tasks if the module does not load', async () => {
   const tango = await logs.open();
   const nowhere = tango.pool({ module: new URL('./no-such-module.js', import.meta.url) });
   const missing = await thrownTango(nowhere.run('anything'));
@@ -161,7 +164,7 @@ inLongRun(pools)('says so when the module does not load', async () => {
   for (let i = 0; i < 2; i++) assert.is(await codeOf(() => deadly.run('x')), 'ERR_ACTOR_EXITED');
 });
 
-pools('rejects with what a task has thrown', async () => {
+pools('rejects with the error that a task throws', async () => {
   const error = await thrownTango(shared.run('fail', 'tango'));
   const { code, message, position, object, key } = error;
   const fields = { code, message, position, object, key };
@@ -197,14 +200,14 @@ pools('keeps the objects of a thread open from task to task', async () => {
   assert.is(await pool.run('add', 1), thread);
   assert.equal(await pool.run('objectsOpen'), [thread, 1]);
   assert.is(await codeOf(() => pool.run('close')), 'ERR_UNSUPPORTED');
-  assert.is(await pool.run('add', 1), thread, 'its log is open as before');
+  assert.is(await pool.run('add', 1), thread, 'its log is still open');
 });
 
-pools('a thread without a task turns', async () => {
+pools("an idle thread's event loop keeps running", async () => {
   const counter = await sharedTango.counter('sum');
   const before = counter.value;
   await shared.run('addLater', 5);
-  await until('what was left behind is done', () => counter.value === before + 5);
+  await until('the scheduled change is made', () => counter.value === before + 5);
 });
 
 inLongRun(pools)(`${TASKS} short tasks over two threads`, async () => {
@@ -222,30 +225,33 @@ inLongRun(pools)(`${TASKS} short tasks over two threads`, async () => {
   }
 });
 
-pools('refuses a task more than may wait, and tells when there is room', async () => {
-  const { tango, pool } = await openPool({ maxQueue: 2 });
-  const signal = new AbortController().signal;
-  const { held, release } = await holding(tango, pool, ['one', 'two']);
-  const waiting = [pool.run('same', 3), pool.run('same', 4, { signal })];
-  const full = await thrownTango(pool.run('same', 5, { signal }));
-  assert.is(full.code, 'ERR_QUEUE_FULL');
-  assert.match(full.message, /maxQueue=2/);
-  assert.equal([pool.stats().running, pool.stats().waiting], [2, 2]);
-  let told = false;
-  const room = pool.onceBelow(2).then(() => {
-    told = true;
-  });
-  await new Promise((resolve) => setImmediate(resolve));
-  assert.not(told, 'nothing has changed yet');
-  await release();
-  await soon('there is room', room);
-  assert.ok(pool.stats().waiting < 2);
-  assert.equal(await Promise.all([...held, ...waiting]), ['one', 'two', 3, 4]);
-  await pool.drained();
-  assert.equal([pool.stats().running, pool.stats().waiting], [0, 0]);
-});
+pools(
+  'rejects a task when the queue is full, and onceBelow() resolves when it has space',
+  async () => {
+    const { tango, pool } = await openPool({ maxQueue: 2 });
+    const signal = new AbortController().signal;
+    const { held, release } = await holding(tango, pool, ['one', 'two']);
+    const waiting = [pool.run('same', 3), pool.run('same', 4, { signal })];
+    const full = await thrownTango(pool.run('same', 5, { signal }));
+    assert.is(full.code, 'ERR_QUEUE_FULL');
+    assert.match(full.message, /maxQueue=2/);
+    assert.equal([pool.stats().running, pool.stats().waiting], [2, 2]);
+    let told = false;
+    const room = pool.onceBelow(2).then(() => {
+      told = true;
+    });
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.not(told, 'nothing has changed yet');
+    await release();
+    await soon('space in the queue', room);
+    assert.ok(pool.stats().waiting < 2);
+    assert.equal(await Promise.all([...held, ...waiting]), ['one', 'two', 3, 4]);
+    await pool.drained();
+    assert.equal([pool.stats().running, pool.stats().waiting], [0, 0]);
+  },
+);
 
-inLongRun(pools)('a producer that waits for room is never refused', async () => {
+inLongRun(pools)('a producer that awaits onceBelow() is never rejected', async () => {
   const { pool } = await openPool({ maxQueue: 4, maxThreads: 1 });
   const results: Promise<unknown>[] = [];
   for (let i = 0; i < 100; i++) {
@@ -255,17 +261,17 @@ inLongRun(pools)('a producer that waits for room is never refused', async () => 
   assert.equal(await Promise.all(results), [...results.keys()]);
 });
 
-inLongRun(pools)('with no queue, runs what has a thread and nothing else', async () => {
+inLongRun(pools)('with maxQueue 0, runs a task only if a thread is free', async () => {
   const { tango, pool } = await openPool({ maxQueue: 0, maxThreads: 1 });
   const { held, release } = await holding(tango, pool, ['one']);
   assert.is(await codeOf(() => pool.run('add', 5)), 'ERR_QUEUE_FULL');
   await release();
   await Promise.all(held);
   await pool.close();
-  assert.is((await tango.counter('sum')).value, 0, 'what was refused was not run');
+  assert.is((await tango.counter('sum')).value, 0, 'the rejected task did not run');
 });
 
-pools('begins tasks in the order of their calls, with and without signals', async () => {
+pools('starts tasks in call order, with and without signals', async () => {
   const { release } = await holding(sharedTango, shared, ['one']);
   const signal = new AbortController().signal;
   const order: number[] = [];
@@ -297,7 +303,7 @@ pools('many tasks may share a signal', async () => {
   assert.equal(warnings, []);
 });
 
-pools('checks its options', async () => {
+pools('validates its options', async () => {
   const tango = await logs.open({ attachMax: 4 });
   const code = (options: object) =>
     codeOf(() => tango.pool({ module: MODULE, ...options } as PoolOptions));
@@ -320,28 +326,32 @@ pools('checks its options', async () => {
   }
   assert.is(await code({ maxThreads: 4 }), 'ERR_TOO_MANY_THREADS');
   const pool = tango.pool<Tasks>({ module: MODULE, maxThreads: 2 });
-  assert.is(await code({ maxThreads: 2 }), 'ERR_TOO_MANY_THREADS', 'two are promised to a pool');
+  assert.is(
+    await code({ maxThreads: 2 }),
+    'ERR_TOO_MANY_THREADS',
+    'a pool has reserved two threads',
+  );
   for (const wrong of [{ transferList: 7 }, { signal: 7 }, { timeout: 7 }]) {
     assert.is(await codeOf(() => pool.run('same', 1, wrong as object)), 'ERR_INVALID_ARGUMENT');
   }
   assert.is(await codeOf(() => pool.onceBelow(0)), 'ERR_INVALID_ARGUMENT');
   assert.is(await codeOf(() => pool.close({ timeoutMs: -1 })), 'ERR_INVALID_ARGUMENT');
-  assert.is(await pool.run('same', 1), 1, 'and is as open as before');
+  assert.is(await pool.run('same', 1), 1, 'the pool is still open');
   await pool.close();
-  await until('its threads are attached no more', () => tango.stats().attached === 1);
+  await until('its threads are detached', () => tango.stats().attached === 1);
   await tango.pool({ module: MODULE, maxThreads: 3 }).close();
   await tango.close();
   assert.is(await code({ maxThreads: 1 }), 'ERR_CLOSED');
 });
 
-pools('gives its threads options of Node and an environment', async () => {
+pools('passes execArgv and env to its threads', async () => {
   const env = { A: 'b' };
   const { pool } = await openPool({ maxThreads: 1, execArgv: ['--conditions=test'], env });
   env.A = 'c';
   assert.equal(await pool.run('surroundings'), [['--conditions=test'], 'b']);
 });
 
-inLongRun(pools)('works in any thread that is attached', async () => {
+inLongRun(pools)('works in any attached thread', async () => {
   const { tango, pool } = await openPool({ maxThreads: 1 });
   assert.is(await soon('a pool of a pool', pool.run('nested', MODULE.href)), 9);
   const attached = await logs.attach(tango);
@@ -352,7 +362,7 @@ inLongRun(pools)('works in any thread that is attached', async () => {
 
 for (const link of LINKS) {
   inLongRun(pools)(
-    `what a task has changed and not awaited is in the log when it has settled: ${link}`,
+    `a task's unawaited changes are in the log when run() settles: ${link}`,
     async () => {
       const logs = new OpenedLogs({ logBytes: 4 * MIB, link });
       try {
