@@ -371,7 +371,8 @@ everywhere('the dashboard shows objects that its thread has not opened', async (
 });
 
 cases('changes are counted by object, including transactions and multi-part changes', async () => {
-  const tango = await logs.open();
+  // The counts are estimated from sampled positions, so they are exact only if no checkpoint is among them.
+  const tango = await logs.open({ compaction: false });
   const [a, b] = [await tango.map('a'), await tango.map('b')];
   const { world } = tango as unknown as { world: PastWorld };
   const countsOf = async (change: () => unknown): Promise<number[]> => {
