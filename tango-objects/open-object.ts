@@ -7,7 +7,7 @@ import type { MapOptions } from './map/map-options.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
 
-/** A Tango or a snapshot. */
+/** Anything that can open objects: a Tango or a snapshot. */
 type ObjectOpener = Pick<ObjectsAt, 'object'>;
 
 /** Opens an object whose type accepts only the options that all objects have. */

@@ -19,8 +19,21 @@ import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
 
 /**
- * The objects as they were at one position; see Tango.at. The calls that open them are those of Tango. For
- * their errors see object().
+ * Read-only access to all objects as they were at one position of the log. {@link Tango.at} returns it.
+ *
+ * The methods that open objects take the same arguments as the methods of {@link Tango}, and fail like
+ * {@link TangoSnapshot.object}. The objects are consistent with each other. Map entries do not expire in a
+ * snapshot. See docs/guides/history.md.
+ *
+ * @example
+ * ```js
+ * const users = await tango.map('users');
+ * await users.set(1, 'ann');
+ * const snapshot = await tango.at(await tango.sync());
+ * await users.set(1, 'bob');
+ * console.log((await snapshot.map('users')).get(1)); // ann
+ * snapshot.close();
+ * ```
  */
 export class TangoSnapshot {
   static {
@@ -34,14 +47,19 @@ export class TangoSnapshot {
     this.#snapshot = snapshot;
   }
 
-  /** The objects contain every change in an entry below it, and none from it on. */
+  /** The snapshot's position in the log. Its objects include exactly the changes before this position. */
   get position(): number {
     return this.#snapshot.position;
   }
 
   /**
-   * The object of that name as it was; if it did not exist yet, one without any changes. Changing it fails
-   * with ERR_UNSUPPORTED. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_CLOSED.
+   * Opens an object of any class as it was at the snapshot's position. An object that did not exist yet is
+   * empty. Every attempt to change the object fails with `ERR_UNSUPPORTED`.
+   *
+   * @throws `ERR_TYPE_MISMATCH` if the name belonged to an object of another type.
+   * @throws `ERR_INVALID_ARGUMENT` if the name or an option is invalid.
+   * @throws `ERR_TRIMMED` if the part of the log that the object needs has been trimmed.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     return this.#snapshot.object(type, name, options);
@@ -114,15 +132,17 @@ export class TangoSnapshot {
   }
 
   /**
-   * If `historyBytes` is set, the log keeps what a snapshot needs until this call, or until the snapshot and
-   * its objects are garbage-collected. Afterwards, opening an object or reading a value that is stored in the
-   * log may fail with ERR_TRIMMED. May be called more than once.
+   * Releases the snapshot. Calling it again has no effect.
+   *
+   * If `historyBytes` is set, the log retains the entries that a snapshot needs until this call, or until
+   * the snapshot and its objects are garbage-collected. Afterwards, opening an object or reading a value
+   * that is stored in the log may fail with `ERR_TRIMMED`.
    */
   close(): void {
     this.#snapshot.close();
   }
 
-  /** Calls close(), for `using`. */
+  /** Releases the snapshot at the end of a `using` block. See {@link close}. */
   [Symbol.dispose](): void {
     this.close();
   }

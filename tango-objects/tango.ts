@@ -1,4 +1,7 @@
-/** Tango, with calls for the built-in objects. */
+/**
+ * The entry points `open` and `attach`, and the public Tango class. The class extends the runtime's Tango
+ * with the built-in object types, pools, export and metrics.
+ */
 
 import { checkKeys, invalid } from '../common/arguments.ts';
 import { refuseDeno } from '../common/other-runtimes.ts';
@@ -45,15 +48,26 @@ import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
 import { TangoSnapshot } from './tango-snapshot.ts';
 
-/** How long close() waits for the tasks of pools. */
+/** How long close() waits for pool tasks to finish. */
 const DRAIN_MS_MAX = 5000;
 
+/** Options for {@link Tango.export}. */
 export interface ExportOptions {
-  /** The names of the objects to export; default: all. */
+  /**
+   * The names of the objects to export.
+   * @default All objects.
+   */
   readonly objects?: readonly string[] | undefined;
 }
 
-/** One thread's access to a log and its objects. For the errors of the objects' calls see object(). */
+/**
+ * One thread's connection to a log. It opens objects, runs transactions, and gives access to history and to
+ * the log itself. Get one from {@link open}, or from {@link attach} in other threads.
+ *
+ * An object is identified by its name, and has the same state in every thread that opens it. Methods such
+ * as {@link map} and {@link queue} create the object if it does not exist, and fail like {@link object}. A
+ * name has one type until the object is dropped. See docs/guides/objects.md.
+ */
 export class Tango extends TangoOfLog {
   static {
     keepName(Tango, 'Tango');
@@ -70,14 +84,19 @@ export class Tango extends TangoOfLog {
   }
 
   /**
-   * A pool of threads that are attached to the log and run the functions of a module. `M` is the module's
-   * type, for names, inputs and results: `tango.pool<typeof import('./tasks.js')>({ module })`. Any
-   * attached thread may have pools, and they end with it. Only their tasks keep the process alive. Throws
-   * ERR_INVALID_ARGUMENT, ERR_TOO_MANY_THREADS (maxThreads, together with the existing threads, exceeds
-   * attachMax), ERR_CLOSED.
+   * Creates a pool of worker threads that are attached to the log and run the functions that a module
+   * exports. Any attached thread may create pools, and they close when that thread closes the log or exits.
+   * An idle pool does not keep the process alive. See docs/guides/pools.md.
+   *
+   * @typeParam M The module's type, which types task names, inputs and results: `tango.pool<typeof
+   *   import('./tasks.js')>({ module })`.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   * @throws `ERR_TOO_MANY_THREADS` if `maxThreads` plus the other threads would exceed `attachMax`.
+   * @throws `ERR_UNSUPPORTED` in Deno.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   pool<M = TaskModule>(options: PoolOptions): TangoPool<M> {
-    // Throws once the log is closed.
+    // Called only because it throws if the log is closed.
     this.log.tailSync();
     if (this.#closing !== undefined) throw new TangoError('ERR_CLOSED', 'the log is closed');
     refuseDeno('a pool');
@@ -98,12 +117,15 @@ export class Tango extends TangoOfLog {
     return pool;
   }
 
-  /** @internal The pools whose end also ends this thread. */
+  /** @internal The pools that this thread runs in. Stopping any of them also stops this thread. */
   protected outerPools(): readonly PoolMembers[] {
     return [];
   }
 
-  /** How many are attached once every pool is full. A thread that is starting may not be attached yet. */
+  /**
+   * Returns how many threads will be attached once every pool is at its maximum size. The threads of pools
+   * are counted through maxThreads, because a thread that is starting may not be attached yet.
+   */
   #expectedThreads(): number {
     let others = this.stats().attached;
     let most = 0;
@@ -115,15 +137,21 @@ export class Tango extends TangoOfLog {
   }
 
   /**
-   * Refuses new operations (ERR_CLOSED), ends the pools of this thread, whose tasks get five seconds to
-   * finish, waits for operations under way, and releases everything. If the owner calls this, the log ends
-   * for every thread. May be called more than once. Does not block.
+   * Closes this thread's connection to the log. If this thread opened the log, the log closes for every
+   * thread. Calling it again is safe.
+   *
+   * It first closes this thread's pools, whose tasks get five seconds to finish. Then it rejects new
+   * operations with `ERR_CLOSED`, waits for the operations in progress, and releases all resources. It also
+   * waits until changes made with `durability: 'later'` are on disk, however slow the disk is.
+   *
+   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the last changes could not be written. The log is
+   *   closed anyway.
    */
   override close(): Promise<void> {
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= apart(async () => {
-      // Before the pools close: a job that awaits a task must not fail, and a task that works on jobs returns
-      // instead of using up its five seconds.
+      // Stop the job workers BEFORE the pools close. Otherwise a job that awaits a task would fail, and a
+      // task that works on jobs would use up its five seconds instead of returning.
       stopBeforePools(this.world);
       for (const pool of this.#pools) void pool.stopJobs();
       await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
@@ -149,17 +177,30 @@ export class Tango extends TangoOfLog {
     return next;
   }
 
-  /** One value. */
+  /** Opens or creates a register, which holds a single value. See {@link TangoRegister}. */
   register<T>(name: string, options?: ObjectOptions): Promise<TangoRegister<T>> {
     return openObject<TangoRegister<T>>(this, TangoRegister, name, options);
   }
 
-  /** A number that threads add to. */
+  /** Opens or creates a counter, an integer that threads add to. See {@link TangoCounter}. */
   counter(name: string, options?: ObjectOptions): Promise<TangoCounter> {
     return openObject(this, TangoCounter, name, options);
   }
 
-  /** Keys and values, like a Map; with `values: 'log'` the values are only in the log. */
+  /**
+   * Opens or creates a map of keys to values, in insertion order. Resolves to a {@link TangoMap}, or with
+   * `values: 'log'` to a {@link TangoLogMap}, which stores its values in the log instead of in memory.
+   *
+   * @throws `ERR_TYPE_MISMATCH` if the name belongs to another type, or to a map with another `values`
+   *   option.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the map is already open with other options.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * await users.set(1, { name: 'ann' });
+   * console.log(users.get(1)); // { name: 'ann' }
+   * ```
+   */
   map<K, V, I extends string = string>(
     name: string,
     options: LogMapOptions<K, V, I>,
@@ -172,22 +213,27 @@ export class Tango extends TangoOfLog {
     return openMap(this, name, options);
   }
 
-  /** Ledgers with one writer each, like those of BookKeeper. */
+  /** Opens or creates a collection of single-writer ledgers, as in BookKeeper. See {@link TangoLedgers}. */
   ledgers(name: string, options?: ObjectOptions): Promise<TangoLedgers> {
     return openObject(this, TangoLedgers, name, options);
   }
 
-  /** Values, like a Set. */
+  /** Opens or creates a set of unique values. See {@link TangoSet}. */
   set<T>(name: string, options?: ObjectOptions): Promise<TangoSet<T>> {
     return openObject<TangoSet<T>>(this, TangoSet, name, options);
   }
 
-  /** A lock for threads, freed when the holding thread dies; `permits`: for how many at once. */
+  /**
+   * Opens a lock, without acquiring it. Locks have their own namespace, so a lock and a map may have the
+   * same name. See {@link TangoLock}.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the name or an option is invalid.
+   */
   lock(name: string, options?: LockOptions): Promise<TangoLock> {
     return openLock(this, name, options);
   }
 
-  /** Keys and values, in the order of keys. */
+  /** Opens or creates a map that is sorted by key and supports ranges. See {@link TangoSortedMap}. */
   sortedMap<K, V, I extends string = string>(
     name: string,
     options?: MapOptions<K, V, I>,
@@ -195,27 +241,31 @@ export class Tango extends TangoOfLog {
     return this.object<TangoSortedMap<K, V, I>>(TangoSortedMap, name, options);
   }
 
-  /** Elements by index, like an array. */
+  /** Opens or creates a list, whose elements are accessed by index. See {@link TangoList}. */
   list<T>(name: string, options?: ObjectOptions): Promise<TangoList<T>> {
     return openObject<TangoList<T>>(this, TangoList, name, options);
   }
 
-  /** First in, first out; each element goes to one thread. */
+  /** Opens or creates a first-in, first-out queue. See {@link TangoQueue}. */
   queue<T>(name: string, options?: ObjectOptions): Promise<TangoQueue<T>> {
     return openObject<TangoQueue<T>>(this, TangoQueue, name, options);
   }
 
-  /** Work that threads do later, and again if it fails. */
+  /** Opens or creates a job queue, with delays, priorities and retries. See {@link TangoJobs}. */
   jobs<T>(name: string, options?: ObjectOptions): Promise<TangoJobs<T>> {
     return openObject<TangoJobs<T>>(this, TangoJobs, name, options);
   }
 
-  /** A tree of nodes with ZooKeeper's interface. */
+  /** Opens or creates a tree of nodes with a ZooKeeper-style API. See {@link TangoNamespace}. */
   namespace<T = unknown>(name: string, options?: ObjectOptions): Promise<TangoNamespace<T>> {
     return openObject<TangoNamespace<T>>(this, TangoNamespace, name, options);
   }
 
-  /** All objects but locks, in the order of their creation. Opens none. Rejects with ERR_CLOSED. */
+  /**
+   * Lists all objects except locks, in order of creation, without opening them.
+   *
+   * @throws `ERR_CLOSED` if the log is closed.
+   */
   objects(): Promise<ObjectInfo[]> {
     return runInTurns(async () => {
       this.world.gate.check();
@@ -225,10 +275,22 @@ export class Tango extends TangoOfLog {
   }
 
   /**
-   * The lines of `tangolog export`, each with its line break: the objects as they are at one moment, after
-   * the iteration has begun and before its first line. All threads go on meanwhile, however slowly it is
-   * read. Before the first line it rejects with ERR_INVALID_ARGUMENT (there is no such object),
-   * ERR_UNSUPPORTED (a class of your own keeps places in the log), ERR_CLOSED; wrong options throw at once.
+   * Exports objects as lines of JSON, in the format of `tangolog export`. Each line includes its line
+   * break. See docs/operations/store-tools.md.
+   *
+   * The lines come from one consistent snapshot, which is taken after the iteration starts and before the
+   * first line. Other calls and threads continue meanwhile, however slowly the lines are read. Invalid
+   * options throw immediately; the other errors reject the iteration before its first line.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or a named object does not exist.
+   * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * await users.set(1, 'ann');
+   * for await (const line of tango.export({ objects: ['users'] })) console.log(line.trimEnd());
+   * ```
    */
   export(options: ExportOptions = {}): AsyncIterable<string> {
     checkKeys('export', options, ['objects']);
@@ -246,8 +308,11 @@ export class Tango extends TangoOfLog {
   }
 
   /**
-   * Figures of all threads of this process, and of the objects that are open in this one, as text for
-   * Prometheus: docs/operations/metrics.md. Reads these objects. Throws ERR_INVALID_ARGUMENT, ERR_CLOSED.
+   * Returns metrics in the Prometheus text format. They cover all threads of this process, and the objects
+   * that are open in this thread, which the call reads. See docs/operations/metrics.md.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   metrics(options: MetricsOptions = {}): string {
     return metricsText(this.world, this.stats(), options);
@@ -259,7 +324,32 @@ export class Tango extends TangoOfLog {
     return new SurveyedPages(this.world, this.stateSizes);
   }
 
-  /** `O`: the operations of the objects that the feed is about, such as `MapChange<string, User>`. */
+  /**
+   * Returns a feed of committed changes in log order. Each change is delivered once, and the updates of a
+   * transaction are delivered together. The feed never skips a change silently. See docs/guides/history.md.
+   *
+   * The feed starts at `from` (inclusive), by default the tail. If `from` is beyond the tail, it waits
+   * until the log gets there. To resume after a change, pass `{ position, index: index + 1 }` as `from`.
+   * Without `to` (exclusive), the feed continues until you leave the loop or close the log. A waiting feed
+   * keeps the thread alive.
+   *
+   * @typeParam O The type of the operations, such as `MapChange<string, User>`.
+   * @throws `ERR_INVALID_ARGUMENT`, immediately, if an option is invalid.
+   * @throws `ERR_TRIMMED` if a trim may have removed undelivered changes of the feed's objects.
+   * @throws `ERR_ABORTED` if `signal` is aborted.
+   * @throws `ERR_TIMEOUT` if the log does not answer in time.
+   * @throws `ERR_CLOSED` if the log is closed before the feed has reached `to`.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * const from = await tango.sync();
+   * await users.set(1, 'ann');
+   * for await (const { updates } of tango.changes({ objects: ['users'], from })) {
+   *   console.log(updates[0].operation); // { set: 1, value: 'ann' }
+   *   break;
+   * }
+   * ```
+   */
   override changes<O = unknown>(options?: ChangesOptions): AsyncIterable<Change<O>> {
     return super.changes(options) as AsyncIterable<Change<O>>;
   }
@@ -270,20 +360,53 @@ export class Tango extends TangoOfLog {
 }
 
 /**
- * Opens a log in the memory of this process. The calling thread owns the log and is attached to it. Starts
- * the actor threads; over the mailbox link, resolves once they serve. Rejects with ERR_INVALID_ARGUMENT
- * (naming the option, its value and the valid range), ERR_OUT_OF_MEMORY (naming the option to lower),
- * ERR_UNSUPPORTED, ERR_ABORTED; nothing is left behind then. Only operations under way keep the process
- * alive; `close()` frees everything.
+ * Opens a log and resolves to this thread's connection to it. The options choose where the log is stored:
+ *
+ * - By default it is in memory, and is lost when it is closed.
+ * - With `directory` it is on disk, and survives crashes and restarts. See docs/operations/durability.md.
+ * - With `etcd` it is in an etcd cluster, where several processes can share it. See
+ *   docs/operations/etcd.md.
+ *
+ * The calling thread owns the log: when it closes the log or exits, the log closes for every thread of the
+ * process. Other threads connect with {@link attach}. Only operations in progress keep the process alive.
+ * If `open()` fails, it leaves no threads or open files behind.
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The message gives the valid range.
+ * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
+ * @throws `ERR_LOCKED` if `directory` is already in use.
+ * @throws `ERR_CORRUPT` if the store in `directory` is damaged.
+ * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if `directory` cannot be written.
+ * @throws `ERR_CLUSTER` or `ERR_TIMEOUT` if etcd cannot be reached or rejects a request.
+ * @throws `ERR_UNSUPPORTED` if the platform lacks a required feature, or the stored format is too new.
+ * @throws `ERR_ABORTED` if `signal` is aborted during startup.
+ * @example
+ * ```js
+ * const tango = await open({ directory: './data' });
+ * const visits = await tango.counter('visits');
+ * console.log(await visits.add(1)); // 1
+ * await tango.close();
+ * ```
  */
 export function open(options: OpenOptions = {}): Promise<Tango> {
   return apart(() => openAs(Tango, options));
 }
 
 /**
- * Attaches the calling thread to the log that `handle` comes from. Rejects with ERR_INVALID_ARGUMENT
- * (invalid handle or options), ERR_TOO_MANY_THREADS (attachMax), ERR_CLOSED. The owner's event loop must be
- * running meanwhile.
+ * Connects the calling thread to a log that another thread of this process has opened. The owner's event
+ * loop must keep running until the promise resolves.
+ *
+ * @param handle The value of {@link Tango.handle}, passed through `workerData` or `postMessage`.
+ * @throws `ERR_INVALID_ARGUMENT` if the handle or an option is invalid.
+ * @throws `ERR_TOO_MANY_THREADS` if `attachMax` threads are already attached.
+ * @throws `ERR_CLOSED` if the log is closed.
+ * @example
+ * ```js
+ * // In a worker thread, the handle comes from workerData.
+ * const attached = await attach(tango.handle);
+ * await (await attached.counter('visits')).add(1);
+ * await attached.close();
+ * console.log((await tango.counter('visits')).value); // 1
+ * ```
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
   return apart(() => attachAs(Tango, handle, options));

@@ -1,7 +1,13 @@
-/** What feeds tell of the changes of each kind of object: `tango.changes<MapChange<string, User>>()`. */
+/**
+ * The operations that change feeds report for each object type: `tango.changes<MapChange<string, User>>()`.
+ */
 import type { RangeOptions } from '../map/key-range.ts';
 
-/** Conditional changes are told as they were asked for, whether or not the condition held. */
+/**
+ * An operation on a map, as {@link Tango.changes} reports it. A conditional change that reached the log is
+ * reported as it was requested, whether or not its condition held. An entry that expires is reported as `{
+ * delete: key, expired: true }`. If the map has a codec, `value` is the encoded bytes.
+ */
 export type MapChange<K = unknown, V = unknown> =
   | { readonly set: K; readonly value: V; readonly ifAbsent?: true; readonly expiresAt?: number }
   | {
@@ -14,20 +20,29 @@ export type MapChange<K = unknown, V = unknown> =
   | { readonly delete: K; readonly expired?: true }
   | {
       readonly clearRange: RangeOptions<K>;
-      /** With `offset` or `limit`: the caller's time. They do not count entries that were due then. */
+      /** The caller's time, if the range has `offset` or `limit`. Both skip entries that were due by then. */
       readonly now?: number;
     }
   | { readonly clear: true };
 
+/** An operation on a set, as {@link Tango.changes} reports it. */
 export type SetChange<T = unknown> =
   | { readonly add: T }
   | { readonly delete: T }
   | { readonly clear: true };
 
+/**
+ * An operation on a register, as {@link Tango.changes} reports it.
+ * `expected` is present for `compareAndSet`.
+ */
 export type RegisterChange<T = unknown> =
   | { readonly set: T }
   | { readonly set: T; readonly expected: T | undefined };
 
+/**
+ * An operation on a list, as {@link Tango.changes} reports it.
+ * `set`, `insert` and `delete` hold the index.
+ */
 export type ListChange<T = unknown> =
   | { readonly append: readonly T[] }
   | { readonly set: number; readonly value: T }
@@ -35,12 +50,19 @@ export type ListChange<T = unknown> =
   | { readonly delete: number }
   | { readonly clear: true };
 
-/** A shift is told whether or not there was an element. */
+/**
+ * An operation on a queue, as {@link Tango.changes} reports it. A shift that reached the log is reported
+ * even if it found the queue empty.
+ */
 export type QueueChange<T = unknown> =
   | { readonly push: readonly T[] }
   | { readonly shift: true }
   | { readonly clear: true };
 
+/**
+ * An operation on ledgers, as {@link Tango.changes} reports it.
+ * `append`, `seal` and `delete` hold the number of the ledger.
+ */
 export type LedgerChange =
   | { readonly create: true }
   | { readonly append: number; readonly bytes: Uint8Array }

@@ -4,6 +4,7 @@ import { apart } from '../../shared-memory/real-time.ts';
 /** Plays the log until `look`, which is called each time the view has caught up, returns true. */
 export type PlayUntil = (look: () => true | undefined) => Promise<unknown>;
 
+/** Base class for a collection of waiting calls. It runs one playback loop while any call waits. */
 export abstract class PlayedWaits {
   readonly #playUntil: PlayUntil;
   #isPlaying = false;

@@ -9,6 +9,7 @@ interface Waiter {
   readonly refuse: (error: unknown) => void;
 }
 
+/** A counting semaphore. stand() acquires a slot and leave() releases it. */
 export class WaitingLine {
   readonly #waiting = new Line<Waiter>();
   /** How many callers have a place. */

@@ -133,6 +133,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     this.#compact();
   }
 
+  /** Records the entry number of a key, in the first Map if that has capacity and otherwise in a shard. */
   #file(key: K, entry: number, value: V): void {
     const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
     map.set(key, entry);

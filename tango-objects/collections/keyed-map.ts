@@ -10,6 +10,7 @@ export type KeyId = unknown;
 
 const ENCODED = '\0';
 
+/** Returns the KeyId of a key. Objects, and strings that start with the prefix, are encoded. */
 export function keyIdOf(key: unknown): KeyId {
   const isOther = typeof key === 'string' ? key.charCodeAt(0) === 0 : typeof key === 'object';
   return isOther && key !== null ? ENCODED + encodeKey(key) : key;

@@ -1,4 +1,4 @@
-/** A number that threads add to, and that hands out unique numbers (Tango, section 3). */
+/** A shared counter, which also generates unique numbers (Tango, section 3). */
 
 import { checkInteger } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -8,13 +8,23 @@ import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 
 /**
- * Every operation is O(1). What conflicts in transactions is in docs/guides/objects.md. Errors: see
- * TangoObject.
+ * An integer that all threads share and add to. It starts at 0. Open it with {@link Tango.counter}.
+ *
+ * Every operation is O(1). In a transaction, `value`, `add` and `next` conflict with every change of the
+ * counter, while `increase` reads nothing. {@link TangoObject} lists the errors that every object can
+ * throw.
+ *
+ * @example
+ * ```js
+ * const ids = await tango.counter('ids');
+ * console.log(await ids.next(), await ids.next()); // 0 1
+ * console.log(await ids.add(10)); // 12
+ * ```
  */
 export class TangoCounter extends ReplicatedObject<number> {
   static readonly typeName: string = 'counter';
 
-  /** For change feeds: the number that is added. */
+  /** Change feeds report an operation as the number that was added. */
   static describe(operation: unknown): unknown {
     checkStoredNumber('operation', 'counter', operation);
     return operation;
@@ -22,44 +32,56 @@ export class TangoCounter extends ReplicatedObject<number> {
 
   #value = 0;
 
-  /** The sum of everything that was added; 0 at first. Linearizable; blocks only for an unfinished entry. */
+  /** The current value. Like every read, it is synchronous and linearizable. */
   get value(): number {
     return this.query(() => this.#value);
   }
 
   /**
-   * Adds `n`, a safe integer of either sign; resolves to the new sum. In a transaction this reads the
-   * counter: use `increase` if the sum does not matter. If it would not be a safe integer, the change is
-   * refused with ERR_INVALID_ARGUMENT.
+   * Adds `n` and resolves to the new value. In a transaction this reads the counter, so prefer {@link
+   * increase} if you do not need the result.
+   *
+   * @param n A safe integer, which may be negative. The default is 1.
+   * @throws `ERR_INVALID_ARGUMENT` if `n` or the new value is not a safe integer. The counter is then
+   *   unchanged.
    */
   add(n = 1): Promise<number> {
     return this.change<number>(n);
   }
 
-  /** As add; blocks. */
+  /** Adds `n`, blocks until the change is in the log, and returns the new value. See {@link add}. */
   addSync(n = 1): number {
     return this.changeSync<number>(n);
   }
 
   /**
-   * As add, but reads nothing: resolves once the change is in the log, and only transactions that read the
-   * sum have to run again. If the sum would not be a safe integer, it silently changes nothing.
+   * Adds `n` without reading the counter, and resolves once the change is in the log. Transactions that
+   * only increase a counter do not conflict with each other. If the new value would not be a safe integer,
+   * the change is silently ignored.
+   *
+   * @param n A safe integer, which may be negative. The default is 1.
+   * @throws `ERR_INVALID_ARGUMENT` if `n` is not a safe integer.
    */
   increase(n = 1): Promise<void> {
     return this.write(n);
   }
 
-  /** As increase; blocks. */
+  /** Adds `n` without reading the counter, and blocks until that is in the log. See {@link increase}. */
   increaseSync(n = 1): void {
     this.writeSync(n);
   }
 
-  /** A unique number: 0, 1, 2 … if the counter is used for nothing else. Errors as add. */
+  /**
+   * Adds 1 and resolves to the previous value. If nothing else changes the counter, each call in any thread
+   * gets a unique number: 0, 1, 2 …
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the counter has reached `Number.MAX_SAFE_INTEGER`.
+   */
   next(): Promise<number> {
     return this.add(1).then((sum) => sum - 1);
   }
 
-  /** As next; blocks. */
+  /** Adds 1, blocks until the change is in the log, and returns the previous value. See {@link next}. */
   nextSync(): number {
     return this.addSync(1) - 1;
   }
@@ -83,7 +105,7 @@ export class TangoCounter extends ReplicatedObject<number> {
     return sum;
   }
 
-  /** @internal The sum takes at most nine bytes. */
+  /** @internal The state never grows: the value needs at most nine bytes. */
   protected [GROWTH_OF](): number {
     return 0;
   }

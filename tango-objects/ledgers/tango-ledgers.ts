@@ -1,4 +1,4 @@
-/** Ledgers with one writer each, like those of BookKeeper (TangoBK; Tango, section 6). */
+/** Single-writer ledgers, as in BookKeeper (TangoBK; Tango, section 6). */
 
 import { types } from 'node:util';
 import {
@@ -32,7 +32,7 @@ import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { allOf } from '../map/versioned-entries.ts';
 
-/** What a change does, as stored in the log. */
+/** Operation codes, as stored in the log. */
 const CREATE = 0;
 const APPEND = 1;
 const SEAL = 2;
@@ -45,9 +45,9 @@ const OPERATIONS = new OperationTable('ledgers', {
   [DELETE]: 2,
   [RELOCATE]: 4,
 });
-/** @internal A symbol, so that the count is no part of the public interface. */
+/** @internal The key of the ledger count. It is a symbol to keep the count out of the public API. */
 export const LEDGER_COUNT: unique symbol = Symbol('ledger count');
-/** The most elements that a Saved has. */
+/** The maximum length of a Saved array. */
 export const SAVED_LEDGER_LENGTH = 5;
 
 type Operation =
@@ -56,61 +56,80 @@ type Operation =
   | readonly [typeof SEAL | typeof DELETE, ledger: number]
   | readonly [typeof RELOCATE, ledger: number, entry: number, bytes: Uint8Array];
 
+/** Options for {@link TangoLedgers.entries}. */
 export interface LedgerEntriesOptions {
-  /** First entry, inclusive; default: 0. */
+  /**
+   * The number of the first entry to read.
+   * @default `0`
+   */
   readonly from?: number | undefined;
-  /** Last entry, exclusive; default: the length of the ledger when the iteration begins. */
+  /**
+   * The number of the entry at which to stop, exclusive.
+   * @default The length of the ledger when the iteration starts.
+   */
   readonly to?: number | undefined;
+  /** Cancels the iteration, which then rejects with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
 interface Ledger {
-  /** undefined: the ledger is sealed. */
+  /** The thread that may append, or undefined if the ledger is sealed. */
   readonly writer: number | undefined;
-  /** Where each entry is in the log. */
+  /** The location of each entry in the log. */
   readonly entries: CountedTree<ApplyContext>;
-  /** The entries may be changed in place while this is the epoch of the view. */
+  /** `entries` may be modified in place only while this equals the view's #epoch. */
   readonly epoch: number;
 }
 
-/** Ledgers without entries share one tree, which no view may change. */
+/** All empty ledgers share this tree. Its epoch matches no view, so it is never modified. */
 const EMPTY = { entries: new CountedTree<ApplyContext>(), epoch: -1 };
 
-/** A checkpoint has how many ledgers were ever created, then each ledger with the places of its entries. */
+/** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
 type Saved =
   | readonly [ledger: number, writer: number | undefined]
   | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
-/** The number of an entry; undefined: the ledger is sealed, written by another thread, or deleted. */
+/** The number of an entry, or undefined if the ledger is sealed, deleted or written by another thread. */
 type EntryNumber = number | undefined;
 
-/** What the relocation of an entry has to know. */
+/** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
 interface PlacedEntry extends ApplyContext {
   readonly ledger: number;
   readonly entry: number;
 }
 
-/** The key for the list of ledgers; each ledger's key is its number. */
+/** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
 const LIST = 'ledgers';
 const ENTRIES_MAX = 2 ** 32 - 1;
 const NO_WRITER = 0;
 
 /**
- * A ledger has entries of bytes, numbered from 0 without gaps, and one writer: the thread that created it.
- * Any thread may read it, and seal it. From that place in the log on nothing is appended to it, not even by
- * a writer that does not know yet, or that others wrongly presumed dead. A thread that takes over from a
- * writer seals its ledgers, reads them to the end, and creates new ones.
+ * A collection of ledgers, as in BookKeeper. Open it with {@link Tango.ledgers}.
  *
- * Views keep the places of entries, not their bytes. Those stay in the log until the ledger is deleted, and
- * compaction moves them along, so they may take about a third of the log. Different ledgers do not conflict.
+ * A ledger is a sequence of byte entries, numbered from 0 without gaps. It has one writer: the thread that
+ * created it. Any thread may read or seal it. After the seal nothing can be appended, not even by a writer
+ * that was wrongly presumed dead. To take over from a writer, seal its ledgers, read them to the end, and
+ * create new ledgers.
  *
- * Every call throws ERR_INVALID_ARGUMENT for a number that no ledger has, and ERR_TRIMMED for a deleted
- * ledger. Other errors: see TangoObject.
+ * The bytes are stored only in the log, until the ledger is deleted, and should fill at most about a third
+ * of the log. Calls on different ledgers do not conflict. {@link TangoObject} lists the errors that every
+ * object can throw. In addition, every call that takes a ledger number can throw these:
+ *
+ * @throws `ERR_INVALID_ARGUMENT` if no ledger with that number was ever created.
+ * @throws `ERR_TRIMMED` if the ledger has been deleted.
+ * @example
+ * ```js
+ * const ledgers = await tango.ledgers('journal');
+ * const ledger = await ledgers.create();
+ * await ledgers.append(ledger, Buffer.from('hello'));
+ * console.log(await ledgers.seal(ledger)); // 0
+ * console.log(Buffer.from(ledgers.read(ledger)[0]).toString()); // hello
+ * ```
  */
 export class TangoLedgers extends SlicedObject<Operation> {
   static readonly typeName: string = 'ledgers';
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): unknown {
     OPERATIONS.check(operation);
     const [kind, ledger, , bytes] = operation as Operation;
@@ -119,50 +138,52 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return kind === SEAL ? { seal: ledger } : { delete: ledger };
   }
 
-  /** In the order of their numbers. */
+  /** The ledgers by number, in ascending order. */
   #ledgers = new KeyedMap<number, Ledger>();
   #created = 0;
   /** The number of entries in all ledgers. */
   #entryCount = 0;
-  /** Ledgers of an earlier epoch are in a checkpoint or below a trial, and not changed in place. */
+  /** Copy-on-write generation. Ledgers of an earlier epoch are shared with a checkpoint or a rollback. */
   #epoch = 0;
 
-  /** The numbers of all ledgers that are not deleted, ascending. Conflicts only with create and delete. */
+  /** Returns the numbers of all ledgers, ascending. It conflicts only with `create` and `delete`. */
   list(): number[] {
     this.ready(LIST);
     return Array.from(this.#all(), ([ledger]) => ledger);
   }
 
-  /** @internal How many ledgers there are. */
+  /** @internal The number of existing ledgers. */
   get [LEDGER_COUNT](): number {
     this.ready(LIST);
     return this.#ledgers.size;
   }
 
-  /** @internal How many ledgers were ever created: the number of the next one. */
+  /** @internal The number of ledgers ever created, which is also the number of the next ledger. */
   get created(): number {
     this.ready(LIST);
     return this.#created;
   }
 
-  /** The number of the last entry; -1: there is none. */
+  /** Returns the number of the ledger's last entry, or -1 if the ledger is empty. */
   last(ledger: number): number {
     return this.#known(ledger).entries.length - 1;
   }
 
-  /** Whether the ledger is sealed. */
+  /** Returns true if the ledger is sealed. */
   isSealed(ledger: number): boolean {
     return this.#known(ledger).writer === undefined;
   }
 
   /**
-   * The bytes of the entries in [from, to), by default all, read from the log. Blocks only for an entry of
-   * the log that its writer has not finished. Throws ERR_UNWRITTEN beyond the last entry.
+   * Reads the entries from `from` up to but not including `to`, by default all entries. It blocks while it
+   * reads them from the log.
+   *
+   * @throws `ERR_UNWRITTEN` if the range extends beyond the last entry.
    */
   read(ledger: number, from = 0, to = this.last(ledger) + 1): Uint8Array[] {
     checkInteger('from', from, 0, ENTRIES_MAX);
     checkInteger('to', to, from, ENTRIES_MAX);
-    // Checked even if no entries are asked for.
+    // Validate the ledger even if the range is empty.
     this.#known(ledger);
     const found: Uint8Array[] = [];
     for (let entry = from; entry < to; entry++) found.push(this.#bytes(ledger, entry));
@@ -170,8 +191,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
   }
 
   /**
-   * As read, but entry by entry, so that they need not all be in memory. Other work of the thread gets a
-   * turn in between. Also rejects with ERR_ABORTED.
+   * Iterates over a ledger's entries. Unlike {@link read}, it holds one entry in memory at a time, and
+   * regularly yields to the event loop.
+   *
+   * @throws `ERR_UNWRITTEN` if the range extends beyond the last entry.
+   * @throws `ERR_ABORTED` if `signal` is aborted.
    */
   async *entries(ledger: number, options: LedgerEntriesOptions = {}): AsyncGenerator<Uint8Array> {
     if (isTurnOver()) await nextTurn();
@@ -188,34 +212,36 @@ export class TangoLedgers extends SlicedObject<Operation> {
     }
   }
 
-  /** Creates a ledger that this thread writes; resolves to its number. They are numbered from 0. */
+  /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
     return this.change<number>([CREATE, this.writer], [LIST]);
   }
 
-  /** As create; blocks. */
+  /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
     return this.changeSync<number>([CREATE, this.writer], [LIST]);
   }
 
   /**
-   * Appends an entry; resolves to its number once it is in the log. Entries are in the order of the calls.
-   * Rejects with ERR_SEALED if the ledger is sealed or another thread writes it; the entry is not in it then.
+   * Appends an entry, and resolves to its number once it is in the log. Entries are numbered in call order.
+   *
+   * @throws `ERR_SEALED` if the ledger is sealed or has another writer. The entry is not appended.
+   * @throws `ERR_INVALID_ARGUMENT` if `bytes` is not a `Uint8Array`.
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
     return appended.then((entry) => this.#numberOf(ledger, entry));
   }
 
-  /** As append; blocks. */
+  /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
     const operation = [APPEND, ledger, this.writer, bytes] as const;
     return this.#numberOf(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
 
   /**
-   * Ends the ledger, which any thread may do. Resolves to the number of its last entry, or -1 if it has
-   * none: no other entry will be appended. If the ledger is sealed already, the result is the same.
+   * Seals a ledger, so that nothing more can be appended. Any thread may do this, and sealing again gives
+   * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
@@ -223,17 +249,17 @@ export class TangoLedgers extends SlicedObject<Operation> {
     );
   }
 
-  /** As seal; blocks. */
+  /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
     return this.#numberOf(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
-  /** Deletes the ledger, sealed or not, and frees the room of its entries; resolves to whether it existed. */
+  /** Deletes a ledger, sealed or not, and frees its entries. Resolves to false if a concurrent call won. */
   delete(ledger: number): Promise<boolean> {
     return this.change<boolean>([DELETE, ledger], [ledger, LIST]);
   }
 
-  /** As delete; blocks. */
+  /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST]);
   }
@@ -242,7 +268,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
     if (operation[0] === CREATE || operation[0] === RELOCATE) return;
     const { writer } = this.#known(operation[1]);
     if (operation[0] !== APPEND) return;
-    // A read-only view has no writer, and refuses the change.
+    // A read-only view has no writer. It rejects the change later, with ERR_UNSUPPORTED.
     if (this.writer !== NO_WRITER && writer !== this.writer)
       throw sealedError(this.name, operation[1]);
     const bytes = operation[3];
@@ -275,7 +301,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
         this.#entryCount -= ledger.entries.length;
         return this.#ledgers.delete(number);
       case RELOCATE:
-        // An entry never changes, so one place is as good as another.
+        // Entries are immutable, so any copy in the log is valid.
         this.#own(number, ledger).entries.set(operation[2], at);
         return undefined;
     }
@@ -352,12 +378,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
       undo();
       this.#entryCount = entryCount;
       this.#created = created;
-      // What was made on trial shares nodes with what was there before.
+      // The speculative trees share nodes with the restored trees, so start a new epoch.
       this.#epoch++;
     }, undo.keep);
   }
 
-  /** The ledgers as they are now. */
+  /** Iterates over a snapshot of the ledgers. */
   #all(): Iterable<[number, Ledger]> {
     return allOf(this.#ledgers.cursor(), ({ key, value }) => [key, value]);
   }
@@ -368,7 +394,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return ledger;
   }
 
-  /** The ledger, in a form that may be changed in place. */
+  /** Returns a version of the ledger that may be modified in place. Forks its tree if that is shared. */
   #own(number: number, ledger: Ledger, ledgers = this.#ledgers): Ledger {
     if (ledger.epoch === this.#epoch) return ledger;
     const own = { ...ledger, entries: ledger.entries.fork(), epoch: this.#epoch };
@@ -382,13 +408,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
     throw sealedError(this.name, ledger);
   }
 
-  /** The ledger as it is now. */
+  /** Brings the view up to date and returns the ledger. Throws if it is deleted or never existed. */
   #known(ledger: number): Ledger {
     checkInteger('ledger', ledger, 0, Number.MAX_SAFE_INTEGER);
     this.ready(ledger);
     const known = this.#ledgers.get(ledger);
     if (known !== undefined) return known;
-    // Creating it would not count as a change to an existing ledger.
+    // Also depend on LIST, because creating a ledger does not change the ledger's own key.
     this.ready(LIST);
     if (ledger >= this.#created) throw invalid('ledger', ledger, 'the number of a ledger');
     const text = `the ledger is deleted: ledger=${ledger}`;
@@ -414,7 +440,7 @@ function* savedOf(ledgers: Iterable<[number, Ledger]>): Iterable<Saved> {
   }
 }
 
-/** The places of all entries; undefined after each ledger. */
+/** Yields the location of every entry, and undefined after each ledger. */
 function* placesOf(ledgers: Iterable<[number, Ledger]>): Iterable<PlacedEntry | undefined> {
   for (const [ledger, { entries }] of ledgers) {
     let entry = 0;
@@ -427,7 +453,7 @@ function* placesOf(ledgers: Iterable<[number, Ledger]>): Iterable<PlacedEntry | 
 
 function bytesOf(operation: Operation): Uint8Array {
   if (operation[0] === APPEND || operation[0] === RELOCATE) return operation[3];
-  throw new TangoError('ERR_CORRUPT', 'an entry of a ledger is no longer where it was');
+  throw new TangoError('ERR_CORRUPT', 'the log has no ledger entry at the location that the ledger refers to');
 }
 
 function sealedError(object: string, ledger: number): TangoError {

@@ -1,4 +1,4 @@
-/** A list by index, like an array (Tango, section 3). */
+/** An array-like list (Tango, section 3), stored in a counted B+ tree. */
 
 import { checkFunction, checkInteger } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -23,7 +23,7 @@ import { contentOf, type Kept, keep, ownCopyOf, shown } from '../base/stored-val
 import { CountedTree } from '../collections/counted-tree.ts';
 import { LazyIterator, END as NO_MORE } from '../collections/lazy-iterator.ts';
 
-/** What a change does, as stored in the log. */
+/** Operation codes, as stored in the log. */
 const APPEND = 0;
 const SET = 1;
 const INSERT = 2;
@@ -37,23 +37,28 @@ const OPERATIONS = new OperationTable('list', {
   [CLEAR]: 1,
 });
 
-/** Changes whose index has to be within the list as it is at the change's place in the log. */
+/** Operations whose index must be in bounds at the point in the log where they are applied. */
 type AtIndex<T> =
   | readonly [typeof SET | typeof INSERT, index: number, value: T]
   | readonly [typeof DELETE, index: number];
 
 type Operation<T> = AtIndex<T> | readonly [typeof APPEND, ...values: T[]] | readonly [typeof CLEAR];
 
-/** The key for the end of the list; each element's key is its index. */
+/** The conflict key for the end of the list. The conflict key of an element is its index. */
 const END = 'end';
 
-/** A longer slice counts as a read of the whole list: a transaction names everything that it reads. */
+/**
+ * A longer slice counts as a read of the whole list, because a commit record lists every key that was read.
+ */
 const SLICE_KEYS_MAX = 64;
 
-/** How many elements a search or an iteration takes out of the tree at a time. */
+/** The number of elements that a search or an iterator fetches from the tree at a time. */
 const READ_AT_ONCE = 128;
 
-/** The result of a change whose index was outside the list. An error made there would lack the caller. */
+/**
+ * What apply() returns for an index that is out of bounds. The error is created later, so that its stack
+ * trace includes the caller.
+ */
 class Outside {
   readonly length: number;
 
@@ -63,13 +68,18 @@ class Outside {
 }
 
 /**
- * Reading or changing one element is O(log n), a slice takes that plus its length, and iteration is O(n).
- * What conflicts in transactions is in docs/guides/objects.md. Errors: see TangoObject.
+ * A list of elements, accessed by index, that all threads share. Open it with {@link Tango.list}.
+ *
+ * Elements that you read are frozen, or copied if they cannot be frozen. Reading or changing one element is
+ * O(log n), a slice of m elements is O(log n + m), and iteration is O(n). In a transaction, reading an
+ * element conflicts with `set` of that element and with every `insert`, `delete` and `clear`; see
+ * docs/guides/objects.md for the other calls. {@link TangoObject} lists the errors that every object can
+ * throw.
  */
 export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'list';
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): ListChange {
     OPERATIONS.check(operation);
     const one = operation as Operation<unknown>;
@@ -82,9 +92,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   readonly #binding: ObjectBinding;
   #elements = new CountedTree<Kept<T>>();
-  /** From this index on, elements were appended on trial. */
+  /** The index of the first speculatively appended element, or Infinity outside speculation. */
   #trialEnd = Number.POSITIVE_INFINITY;
-  /** How many iterators were made. */
+  /** The number of iterators created so far. tryOut() uses it to detect new iterators. */
   #iterators = 0;
 
   /** @internal Use `tango.list`. */
@@ -94,9 +104,10 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /**
-   * The element; a negative index counts from the end. undefined outside the list. What is read is frozen,
-   * or the reader's own copy, as in a TangoMap. Linearizable, like every read; blocks only for an entry
-   * that its writer has not finished. Throws ERR_INVALID_ARGUMENT if `index` is not an integer.
+   * Returns the element at `index`, or `undefined` if the index is out of bounds. A negative index counts
+   * from the end, so -1 is the last element. Like every read, it is synchronous and linearizable.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `index` is not an integer.
    */
   at(index: number): T | undefined {
     checkAnyInteger('index', index);
@@ -106,14 +117,17 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return shown(this.#elements.at(from));
   }
 
-  /** How many elements there are. Linearizable, as every read. */
+  /** The number of elements in the list. */
   get length(): number {
     this.ready(END);
     return this.#elements.length;
   }
 
   /**
-   * The elements in [start, end), like Array.slice. Throws ERR_INVALID_ARGUMENT if these are not integers.
+   * Returns the elements from `start` up to but not including `end`, like `Array.prototype.slice`. In a
+   * transaction, a slice of more than 64 elements conflicts with every change of the list.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `start` or `end` is not an integer.
    */
   slice(start = 0, end?: number): T[] {
     checkAnyInteger('start', start);
@@ -123,7 +137,10 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return this.#elements.slice(within(start, length), within(end ?? length, length)).map(shown);
   }
 
-  /** The first index of a value with the same content (util.isDeepStrictEqual); -1: there is none. O(n). */
+  /**
+   * Returns the index of the first element that equals `value`, or -1 if there is none. Values are compared
+   * by content, as by `util.isDeepStrictEqual`. O(n).
+   */
   indexOf(value: T): number {
     const own = throughLog(value);
     this.ready();
@@ -136,98 +153,118 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return -1;
   }
 
-  /** Whether the list contains a value with the same content; see indexOf. */
+  /** Returns true if an element has the same content as `value`. See {@link indexOf}. */
   includes(value: T): boolean {
     return this.indexOf(value) >= 0;
   }
 
-  /** All elements, as of one moment; the array is the caller's own. O(n). */
+  /** Returns all elements in a new array. It blocks the thread for O(n). */
   toArray(): T[] {
     this.ready();
     return this.#elements.slice().map(shown);
   }
 
-  /** The elements as of one moment, whatever is changed during the iteration. */
+  /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
   values(): IterableIterator<T> {
     return this.#iterator((value) => value);
   }
 
-  /** Indexes and elements as of one moment, whatever is changed during the iteration. */
+  /** Iterates over `[index, element]` pairs as they are at this call. See {@link values}. */
   entries(): IterableIterator<[number, T]> {
     return this.#iterator((value, index) => [index, value]);
   }
 
-  /** Like Array.forEach, over entries(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
+  /**
+   * Calls `callback` for each element, like `Array.prototype.forEach`. Later changes do not affect the
+   * loop.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `callback` is not a function.
+   */
   forEach(callback: (value: T, index: number, list: this) => void, thisArg?: unknown): void {
     checkFunction('callback', callback);
     for (const [index, value] of this.entries()) callback.call(thisArg, value, index, this);
   }
 
-  /** As values(). */
+  /** Iterates over the elements as they are at this call. See {@link values}. */
   [Symbol.iterator](): IterableIterator<T> {
     return this.values();
   }
 
-  /** Adds values at the end, all together; resolves to the new length. */
+  /**
+   * Atomically adds values at the end, and resolves to the new length. In a transaction, it reads the
+   * length; use {@link append} to avoid that conflict.
+   */
   push(...values: T[]): Promise<number> {
     return this.change<number>([APPEND, ...values], [END]);
   }
 
-  /** As push; blocks. */
+  /** Adds values at the end and blocks until the change is in the log. Returns the new length. */
   pushSync(...values: T[]): number {
     return this.changeSync<number>([APPEND, ...values], [END]);
   }
 
-  /** Like push, but without the length: resolves once they are in the log. */
+  /**
+   * Atomically adds values at the end, and resolves once they are in the log. Unlike {@link push}, it reads
+   * nothing, so it never makes its transaction retry.
+   */
   append(...values: T[]): Promise<void> {
     return this.write([APPEND, ...values], [END]);
   }
 
-  /** As append; blocks. */
+  /** Adds values at the end and blocks until they are in the log. See {@link append}. */
   appendSync(...values: T[]): void {
     this.writeSync([APPEND, ...values], [END]);
   }
 
   /**
-   * Inserts `value` before the element at `index`, in [0, length]. If the list is shorter at that place in
-   * the log, this rejects with ERR_INVALID_ARGUMENT and changes nothing; the same goes for set() and
-   * delete().
+   * Inserts `value` before the element at `index`. An index equal to the length appends the value.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` unless `index` is an integer from 0 to the length that the list has when
+   *   the change is applied. The list is then unchanged.
    */
   insert(index: number, value: T): Promise<void> {
     return this.#changedAt<void>([INSERT, index, value], []);
   }
 
-  /** As insert; blocks. */
+  /** Inserts a value and blocks until the change is in the log. See {@link insert}. */
   insertSync(index: number, value: T): void {
     this.#changeAt<void>([INSERT, index, value], []);
   }
 
-  /** Replaces the element at `index`, in [0, length). Errors as insert. */
+  /**
+   * Replaces the element at `index`.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
+   */
   set(index: number, value: T): Promise<void> {
     return this.#changedAt<void>([SET, index, value], [index]);
   }
 
-  /** As set; blocks. */
+  /** Replaces an element and blocks until the change is in the log. See {@link set}. */
   setSync(index: number, value: T): void {
     this.#changeAt<void>([SET, index, value], [index]);
   }
 
-  /** Removes the element at `index`, in [0, length), and resolves to it. Errors as insert. */
+  /**
+   * Removes the element at `index`, and resolves to a copy of it that the caller may modify.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
+   */
   delete(index: number): Promise<T> {
     return this.#changedAt<T>([DELETE, index], []);
   }
 
-  /** As delete; blocks. */
+  /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
     return this.#changeAt<T>([DELETE, index], []);
   }
 
-  /** Removes all elements; resolves once that is in the log. */
+  /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
     return this.write([CLEAR]);
   }
 
-  /** As clear; blocks. */
+  /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
     this.writeSync([CLEAR]);
   }
@@ -294,7 +331,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     this.#elements = elements.fork();
     if (end === Number.POSITIVE_INFINITY) this.#trialEnd = elements.length;
     return nestable(() => {
-      // An iterator that was made on trial shares nodes with these elements, too.
+      // An iterator created during speculation shares nodes with the old tree too, so fork that tree.
       this.#elements = this.#iterators === iterators ? elements : elements.fork();
       this.#trialEnd = end;
     });
@@ -333,7 +370,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return this.change(operation, keys).then((result) => this.#within<R>(operation[1], result));
   }
 
-  /** In a body the change is refused BEFORE it is part of the transaction. */
+  /** Makes a blocking change. In a transaction, a bad index is rejected BEFORE the change is buffered. */
   #changeAt<R>(operation: AtIndex<T>, keys: readonly unknown[]): R {
     if (this.#binding.isInBody()) {
       this.check(operation);
@@ -354,10 +391,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return new TangoError('ERR_INVALID_ARGUMENT', text, { object: this.name });
   }
 
-  /** The end does not matter for elements that existed when the body began: they stay where they are. */
+  /**
+   * Brings the view up to date, and records the keys that a read of `index` depends on. An element that
+   * existed when the transaction began does not depend on END, because appends do not move it.
+   */
   #readElement(index: number): void {
     this.ready(index < 0 ? END : index);
-    // Outside a transaction, each of these reads would update the view, and once is enough.
+    // Outside a transaction no keys are recorded, so one call of ready() is enough.
     if (!this.#binding.isInBody()) return;
     const { length } = this.#elements;
     if (index >= Math.min(length, this.#trialEnd)) this.ready(END);
@@ -380,7 +420,7 @@ function pieceOf<T>(elements: CountedTree<T>, from: number): T[] {
   return elements.slice(from, Math.min(from + READ_AT_ONCE, elements.length));
 }
 
-/** The index in the way that Array.slice takes it. */
+/** Resolves a negative index and clamps it to the list, as Array.prototype.slice does. */
 function within(index: number, length: number): number {
   return index < 0 ? Math.max(0, length + index) : Math.min(index, length);
 }

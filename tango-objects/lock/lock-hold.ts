@@ -1,16 +1,17 @@
-/** A lock, as its holder has it and as others see it. */
+/** An acquired lock: LockHold is the holder's handle, and LockHolder describes the holder to others. */
 import { TangoError } from '../../common/tango-error.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
 
+/** Describes a thread that holds a lock. See {@link TangoLock.holder}. */
 export interface LockHolder {
-  /** Each holder of the lock has a greater one than those before, usually 1, 2, 3 … */
+  /** The holder's fencing token. It is greater than every earlier token of the lock: usually 1, 2, 3 … */
   readonly token: number;
-  /** The thread that holds the lock, as `writer.thread` of its entries in the log. */
+  /** The ID of the thread that holds the lock. It equals `writer.thread` in that thread's log entries. */
   readonly writer: number;
 }
 
-/** The lock that is held. */
+/** The calls into LockTable that a LockHold needs, bound to one request. */
 interface HeldLock {
   isHeld(): boolean;
   isInBody(): boolean;
@@ -19,17 +20,19 @@ interface HeldLock {
 }
 
 /**
- * A lock that is held: `await using hold = await lock.acquire()`.
+ * An acquired lock, as returned by {@link TangoLock.acquire}. Call {@link release} when you are done, or
+ * declare it with `await using`.
  *
- * A thread whose event loop was blocked for `sessionTimeoutMs` loses it, and learns so before it can do
- * harm: changes that it had not yet appended, or else its next change to any object, are refused once
- * with ERR_SESSION_EXPIRED; what it acquires from then on is its own. Resources outside this log are
- * protected by `signal` and, reliably, by `token`.
+ * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its pending changes, or
+ * else its next change of any object, are then rejected once with `ERR_SESSION_EXPIRED`. Later changes
+ * belong to a new session, so acquire the lock again first. To protect resources outside the log, use
+ * {@link token}. See docs/guides/sessions.md.
  */
 export class LockHold implements AsyncDisposable {
   /**
-   * Fencing token: pass it to resources outside this log, and let them refuse any token lower than one
-   * they have seen, since a thread that was blocked may not know yet that it has lost the lock.
+   * The fencing token, which is greater than the token of every earlier holder. Pass it to external
+   * resources, and have them reject a token that is lower than one they have seen. This is necessary
+   * because a stalled thread may not know yet that it has lost the lock.
    */
   readonly token: number;
   readonly #session: SessionHold;
@@ -42,34 +45,37 @@ export class LockHold implements AsyncDisposable {
     this.#lock = lock;
   }
 
-  /** Linearizable: neither released, nor lost with the thread's session. */
+  /** True until the lock is released, or lost because the thread's session expired. It is linearizable. */
   get isHeld(): boolean {
     return this.#lock.isHeld();
   }
 
   /**
-   * Aborted with ERR_SESSION_EXPIRED when the lock is lost, not when it is released; if the thread was
-   * blocked, once it resumes.
+   * A signal that is aborted with `ERR_SESSION_EXPIRED` when the lock is lost, but not when it is released.
+   * Pass it to `fetch` and similar calls. A blocked thread sees the abort only after it resumes.
    */
   get signal(): AbortSignal {
     return this.#session.signal;
   }
 
   /**
-   * Frees the lock; resolves to whether it was still held. May be called twice. If it rejects (ERR_TIMEOUT,
-   * ERR_LOG_FULL), the lock is freed later, by itself.
+   * Releases the lock. Resolves to true if it was still held. Calling it again is safe.
+   *
+   * @throws `ERR_TIMEOUT` or `ERR_LOG_FULL` if the release cannot be written. It is then retried in the
+   *   background.
    */
   release(): Promise<boolean> {
-    // Called immediately: what is refused in a body has to fail the body.
+    // In a transaction, release synchronously, so that an error fails the transaction function.
     if (this.#lock.isInBody()) return inTurns(Promise.resolve(this.#lock.releaseSync()));
     const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
-    // AFTER it is in the log: changes made before, and not yet there, rely on the lock.
+    // Give up the session hold only AFTER the release is in the log: earlier changes that are still pending
+    // rely on the lock.
     return inTurns(released.finally(() => this.#session.giveBack()));
   }
 
-  /** As release; blocks. */
+  /** Releases the lock and blocks until that is in the log. Returns true if it was still held. */
   releaseSync(): boolean {
-    // Whether the transaction will commit is not known yet.
+    // Keep the session hold in a transaction, which may still abort.
     if (this.#lock.isInBody()) return this.#lock.releaseSync();
     try {
       return this.#lock.releaseSync() && this.#session.isLive;
@@ -78,7 +84,7 @@ export class LockHold implements AsyncDisposable {
     }
   }
 
-  /** As release; if this thread has closed the log, nothing is left to free. */
+  /** Releases the lock at the end of an `await using` block. Does nothing if the log is closed. */
   async [Symbol.asyncDispose](): Promise<void> {
     try {
       await this.release();

@@ -41,6 +41,7 @@ interface Place {
   readonly token: number | undefined;
 }
 
+/** The queue of one lock. `first`, `last` and `newest` are request keys. */
 interface Line {
   readonly permits: number;
   /** The last one that was given, to the request that became a holder last. */

@@ -197,6 +197,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
+  /** Retries the withdrawal of abandoned requests that are still queued. */
   giveBack(): void {
     for (const request of this.#abandoned.values()) {
       if (this.#lines.has(request)) void this.#giveUp(request).catch(() => {});
@@ -292,6 +293,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
+  /** Waits until a queued request holds the lock. Resolves to its token, or to EXPIRED if it was removed. */
   async #granted(request: OwnRequest, signal: AbortSignal | undefined): Promise<number> {
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);

@@ -1,4 +1,4 @@
-/** A lock for threads, with a queue and fencing tokens (Tango, section 3). */
+/** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 import { inTurns } from '../../runtime/log/turns.ts';
@@ -6,35 +6,45 @@ import { inBody, type ObjectBinding } from '../../runtime/objects/base/object-bi
 import type { LockHold, LockHolder } from './lock-hold.ts';
 import { describeOperation, LockTable, type LockUse } from './lock-table.ts';
 
+/** Options for {@link TangoLock.acquire}. */
 export interface AcquireOptions {
+  /** Cancels the wait. The call then withdraws its request and rejects with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options for {@link Tango.lock}. */
 export interface LockOptions extends ObjectOptions {
-  /** How many may hold the lock at once, 1 … 65,536; default 1. The same wherever the lock is in use. */
+  /**
+   * The number of holders that the lock allows at the same time, from 1 to 65,536. While the lock is in
+   * use, acquiring it with a different number fails with `ERR_INVALID_ARGUMENT`.
+   * @default `1`
+   */
   readonly permits?: number | undefined;
 }
 
 const PERMITS_MAX = 65_536;
 
 /**
- * One holder at a time, or as many as there are permits, in the order of requests. Not reentrant: a thread
- * that asks twice waits for itself. When a thread closes the log, dies, or blocks its event loop for
- * `sessionTimeoutMs`, any other thread that uses locks frees its lock and its place in the line.
+ * A lock that threads acquire in the order of their requests, with fencing tokens. Open it with {@link
+ * Tango.lock}. It has one holder at a time, or up to `permits` holders. It is not reentrant: a thread that
+ * acquires it twice waits for itself. See docs/guides/sessions.md.
  *
- * An unused lock costs nothing: there may be one for every order, user or file there ever was, and none has
- * to be dropped. Locks have names of their own: a map may have the same one. Every operation is O(1); a
- * checkpoint, and the end of a session, are O(n) in the requests for all locks. In transactions every read
- * conflicts with every change of the same lock. Errors: see TangoObject.
+ * When a thread closes the log, dies, or blocks its event loop for `sessionTimeoutMs`, its locks are
+ * released and its waiting requests are removed. Any other thread that uses locks does this.
+ *
+ * An unused lock costs nothing and need not be dropped, so you can have one per order, user or file. Every
+ * operation is O(1). In a transaction, any read of a lock conflicts with every change of that lock. {@link
+ * TangoObject} lists the errors that every object can throw.
  */
 export class TangoLock {
   static readonly typeName: string = 'lock';
-  /** See ObjectType. */
+  /** The class of the object that stores the state of all locks. See ObjectType.keeper. */
   static readonly keeper = LockTable;
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static readonly describe = describeOperation;
 
+  /** The name of the lock. */
   readonly name: string;
   readonly #locks: LockTable;
   readonly #binding: ObjectBinding;
@@ -48,61 +58,82 @@ export class TangoLock {
     this.#locks = binding.keeper as LockTable;
   }
 
-  /** @internal */
+  /** @internal Returns another handle on the same lock, with other options. */
   usedAs(use: LockUse): TangoLock {
-    // By its own name, the class would have another one in a bundle.
+    // Use this.constructor: if the class referred to itself by name, a bundler would rename it.
     return new (this.constructor as typeof TangoLock)(this.#binding, use);
   }
 
   /**
-   * The holder of the lock, with several permits the first of them; undefined: none. Linearizable; blocks
-   * only for an unfinished entry.
+   * The current holder, or `undefined` if nobody holds the lock. With several permits, it is the earliest
+   * of the holders. It is linearizable, like every read.
    */
   get holder(): LockHolder | undefined {
     return this.#locks.holder(this.name);
   }
 
-  /** All that hold the lock, in the order in which they got it. */
+  /** All current holders, in the order in which they acquired the lock. */
   get holders(): LockHolder[] {
     return this.#locks.holders(this.name);
   }
 
-  /** How many requests wait behind those that hold the lock. */
+  /** The number of requests that are waiting for the lock. */
   get waiting(): number {
     return this.#locks.waiting(this.name);
   }
 
   /**
-   * Waits in line for the lock and resolves once this thread holds it. Rejects with ERR_ABORTED (and has left
-   * the line then), ERR_SESSION_EXPIRED (see LockHold), ERR_CLOSED, ERR_TIMEOUT, ERR_LOG_FULL; throws
-   * ERR_INVALID_ARGUMENT, and ERR_UNSUPPORTED in the body of a transaction. Keeps the thread alive meanwhile.
+   * Waits for the lock, and resolves once this thread holds it. Waiting keeps the thread alive.
+   *
+   * @throws `ERR_ABORTED` if `signal` is aborted. The request is withdrawn.
+   * @throws `ERR_SESSION_EXPIRED` if this thread's session has expired. See {@link LockHold}.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the lock is in use with different `permits`.
+   * @throws `ERR_UNSUPPORTED` in a transaction. Use {@link tryAcquireSync} there.
+   * @example
+   * ```js
+   * const lock = await tango.lock('migrations');
+   * const hold = await lock.acquire();
+   * try {
+   *   console.log(hold.token); // 1
+   * } finally {
+   *   await hold.release();
+   * }
+   * ```
    */
   acquire(options: AcquireOptions = {}): Promise<LockHold> {
     checkKeys('acquire', options, ['signal']);
     const signal = asSignal(options.signal);
-    // Checked immediately: what is refused in a body has to fail the body.
+    // Throw synchronously, so that the error fails the transaction function.
     if (this.#binding.isInBody()) throw inBody('a lock is acquired');
     return inTurns(this.#locks.acquire(this.name, this.#use, signal));
   }
 
   /**
-   * Takes the lock if it is free, else resolves to undefined at once. In a transaction: as tryAcquireSync.
+   * Acquires the lock if it is free. Otherwise resolves to `undefined`, without waiting for the holder. In
+   * a transaction, it behaves like {@link tryAcquireSync}.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
     return this.#locks.tryAcquire(this.name, this.#use);
   }
 
   /**
-   * As tryAcquire, but blocks for the log. In a transaction, the lock is held once the transaction has
-   * committed; if that ends with ERR_TIMEOUT, the outcome is unknown: ask `isHeld` of the hold that the
-   * body was given.
+   * Acquires the lock if it is free, and otherwise returns `undefined`. It blocks for the log, but not for
+   * the holder.
+   *
+   * In a transaction, the lock is held once the transaction commits. If the transaction fails with
+   * `ERR_TIMEOUT`, its outcome is unknown: check {@link LockHold.isHeld} on the hold that this call
+   * returned.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
     return this.#locks.tryAcquireSync(this.name, this.#use);
   }
 }
 
-/** `open` is called once the options are known to be right. */
+/** Validates the options, then calls `open` and returns a handle on the lock that uses the options. */
 export async function lockWith(
   options: LockOptions,
   open: () => Promise<TangoLock>,

@@ -1,45 +1,94 @@
-/** Ranges of keys, or of the values of an index, as callers name them. */
+/** The options that select a range of keys or of index values, with their validation and bounds checks. */
 import { types } from 'node:util';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import { compareKeys, orderedKey } from '../collections/key-order.ts';
 
-/** Which keys, and in which order. A bound need not exist as a key. */
+/**
+ * Selects a range of a sorted map's keys for `range`, `count` and `clear`. A bound need not exist as a key.
+ */
 export interface RangeOptions<K> {
-  /** At least this key; together with `gt`: ERR_INVALID_ARGUMENT. */
+  /**
+   * Inclusive lower bound. It cannot be combined with `gt`.
+   * @default No lower bound.
+   */
   readonly gte?: K | undefined;
-  /** Above this key. */
+  /**
+   * Exclusive lower bound. It cannot be combined with `gte`.
+   * @default No lower bound.
+   */
   readonly gt?: K | undefined;
-  /** At most this key; together with `lt`: ERR_INVALID_ARGUMENT. */
+  /**
+   * Inclusive upper bound. It cannot be combined with `lt`.
+   * @default No upper bound.
+   */
   readonly lte?: K | undefined;
-  /** Below this key. */
+  /**
+   * Exclusive upper bound. It cannot be combined with `lte`.
+   * @default No upper bound.
+   */
   readonly lt?: K | undefined;
-  /** Only strings, bytes or arrays that begin with this one, or equal it. */
+  /**
+   * Selects only the strings, byte arrays or arrays that start with this prefix or equal it. Arrays match
+   * by whole elements: `['ann']` matches `['ann', 7]`, but not `['anna']`. Bounds narrow the selection
+   * further.
+   * @default No prefix.
+   */
   readonly prefix?: string | Uint8Array | readonly unknown[] | undefined;
-  /** From the highest key down; default: from the lowest key up. */
+  /**
+   * Whether to go from the highest key down, instead of from the lowest key up.
+   * @default `false`
+   */
   readonly reverse?: boolean | undefined;
-  /** Leaves out this many at the beginning; default: 0. */
+  /**
+   * The number of entries to skip at the start of the range. Skipping is O(log n).
+   * @default `0`
+   */
   readonly offset?: number | undefined;
-  /** At most this many, 0 or more; default: all. */
+  /**
+   * The maximum number of entries, 0 or more.
+   * @default No limit.
+   */
   readonly limit?: number | undefined;
-  /** Bounds, prefix and order are those of this index's values: see IndexRangeOptions. */
+  /**
+   * The name of an index. Bounds, prefix and order then apply to the index values instead of the keys: see
+   * {@link IndexRangeOptions}. `clear` rejects this option, because other threads may lack the index.
+   * @default The map's keys are used.
+   */
   readonly index?: string | undefined;
 }
 
-/** A range of an index. Entries with equal values in it are in the order of the map. */
+/**
+ * Selects a range of a secondary index. Bounds, prefix and order apply to the index values, which are
+ * ordered like the keys of a {@link TangoSortedMap}. Entries with equal index values are in the map's
+ * order.
+ */
 export interface IndexRangeOptions<I extends string = string> extends RangeOptions<unknown> {
+  /** The name of an index in {@link MapOptions.indexes}. */
   readonly index: I;
 }
 
+/** The iterator over `[key, value]` pairs that `range()` returns. It can also jump to a key. */
 export interface RangeIterator<K, V> extends IterableIterator<[K, V]> {
   /**
-   * Goes on with the first entry of the range that is at or beyond `key` in its direction, whether that is
-   * ahead or behind, and also after the end. What was delivered still counts towards `limit`. O(log n).
-   * In a range of an index, `key` is a value of that index.
+   * Moves the iterator to the first entry of the range that is at or beyond `key` in the direction of
+   * iteration. It can move forward or back, even after the iterator has finished. Entries that were already
+   * returned still count towards `limit`. O(log n).
+   *
+   * @param key A key, or an index value if the range is over an index.
+   * @throws `ERR_INVALID_ARGUMENT` if `key` is not a valid key for a sorted map.
+   * @example
+   * ```js
+   * const visits = await tango.sortedMap('visits');
+   * for (const hour of [9, 12, 15]) await visits.set(hour, 2 * hour);
+   * const hours = visits.range();
+   * hours.seek(13);
+   * console.log(hours.next().value); // [ 15, 30 ]
+   * ```
    */
   seek(key: unknown): void;
 }
 
-/** Options that are checked, with bounds as orderedKey() returns them. */
+/** Validated range options, whose bounds have been normalized by orderedKey(). */
 export type KeyRange = RangeOptions<unknown>;
 
 export const WHOLE: KeyRange = {};
@@ -47,15 +96,15 @@ export const WHOLE: KeyRange = {};
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
 const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
 
-/** A copy with the options that are given. Throws ERR_INVALID_ARGUMENT. */
+/** Validates range options and returns a copy without undefined properties. Throws ERR_INVALID_ARGUMENT. */
 export function checkRange(what: string, options: KeyRange = WHOLE): KeyRange {
   checkKeys(what, options, RANGE_OPTIONS);
   const range: { -readonly [Name in keyof KeyRange]: KeyRange[Name] } = {};
   const { gte, gt, lte, lt, prefix, reverse, offset, limit, index } = options;
   if (gte !== undefined && gt !== undefined)
-    throw invalid('gt', gt, 'undefined where there is gte');
+    throw invalid('gt', gt, 'undefined when gte is given');
   if (lte !== undefined && lt !== undefined)
-    throw invalid('lt', lt, 'undefined where there is lte');
+    throw invalid('lt', lt, 'undefined when lte is given');
   const isPrefix = typeof prefix === 'string' || Array.isArray(prefix);
   if (prefix !== undefined && !isPrefix && !types.isUint8Array(prefix)) {
     throw invalid('prefix', prefix, 'a string, a Uint8Array or an array');
@@ -88,7 +137,7 @@ export function isAbove(key: unknown, { lte, lt, prefix }: KeyRange): boolean {
   return prefix !== undefined && compareKeys(startOf(key, prefix), prefix) > 0;
 }
 
-/** The key, cut to the length of a prefix. */
+/** Truncates a key to the length of a prefix. */
 function startOf(key: unknown, { length }: ArrayLike<unknown>): unknown {
   if (typeof key === 'string' || Array.isArray(key)) return key.slice(0, length);
   return types.isUint8Array(key) ? key.subarray(0, length) : key;

@@ -17,6 +17,7 @@ const SLICE_BYTES_MAX = 8192;
 
 export type DueEntry<K> = readonly [key: K, deadline: number];
 
+/** The parts of a map's view that MapExpiry uses. */
 export interface ExpiringMap<K> {
   readonly object: unknown;
   readonly binding: ObjectBinding;
@@ -25,6 +26,7 @@ export interface ExpiringMap<K> {
   writeSync(operation: Operation<K>, keys: readonly K[]): void;
 }
 
+/** Expires the entries of one map, both when a read finds them due and in the background sweep. */
 export class MapExpiry<K> implements Swept {
   readonly id: Swept['id'];
   readonly object: unknown;

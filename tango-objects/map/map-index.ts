@@ -14,6 +14,7 @@ import type { VersionedEntries } from './versioned-entries.ts';
 /** An entry's values in an index, encoded, or what the function of the index threw. */
 export type Places = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
+/** What the indexes store about one key of the map. */
 export interface Filed<K> {
   readonly key: K;
   /** The position among the keys, in the order in which they were first set. */

@@ -1,57 +1,106 @@
-/** What maps are opened with, and their keys are set with. */
+/** The options for opening a map and for setting a key, and their validation. */
 import { checkKeys, invalid } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 
 /**
- * Returns what find() finds an entry by; undefined: nothing. Depends on its arguments alone, and changes
- * nothing.
+ * Computes the value under which a secondary index stores an entry, or `undefined` to leave the entry out.
+ * The function must be pure: it depends only on its arguments and changes nothing. An array counts as a
+ * single index value; see {@link IndexDefinition} for several values per entry.
  */
 export type IndexFunction<K, V> = (value: V, key: K) => unknown;
 
-/** With `each`, an entry is found by each of the values returned; undefined or null: by none. */
+/**
+ * Defines a secondary index. A plain function gives each entry one index value. With `{ each }`, the entry
+ * is indexed under every element of the returned array or set; `undefined` or `null` leaves the entry out.
+ *
+ * @example
+ * ```js
+ * const players = await tango.map('players', { indexes: { tag: { each: (p) => p.tags } } });
+ * await players.set('ann', { tags: ['chess', 'go'] });
+ * console.log(players.find('tag', 'go').length); // 1
+ * ```
+ */
 export type IndexDefinition<K, V> =
   | IndexFunction<K, V>
   | { readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined };
 
-/** For the calls that set a key. */
+/** Options for the map methods that set a key. See docs/guides/expiry.md. */
 export interface ExpiryOptions {
-  /** In how many milliseconds the entry expires, above 0; default: never. */
+  /**
+   * The entry's lifetime in milliseconds: a finite number above 0, rounded up to a whole number. Any other
+   * value fails with `ERR_INVALID_ARGUMENT`.
+   * @default The entry does not expire.
+   */
   readonly ttlMs?: number | undefined;
 }
 
-/** Stores values as bytes in the application's own format, which has to be the same in all threads. */
+/**
+ * Converts a map's values to and from bytes in your own format. All threads must use the same codec.
+ *
+ * @example
+ * ```js
+ * const codec = {
+ *   encode: (user) => Buffer.from(JSON.stringify(user)),
+ *   decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
+ * };
+ * const users = await tango.map('users', { codec });
+ * await users.set(1, { name: 'ann' });
+ * console.log(users.get(1)); // { name: 'ann' }
+ * ```
+ */
 export interface ValueCodec<V> {
-  /** Called when a value is set. The caller gets whatever it throws. */
+  /** Encodes a value when it is set. An error that it throws propagates to the caller. */
   encode(value: V): Uint8Array;
-  /** Called for each read. The bytes and the result belong to the reader, who also gets what it throws. */
+  /**
+   * Decodes a value on every read. It receives its own copy of the bytes, and its result is not frozen. An
+   * error that it throws propagates to the reader.
+   */
   decode(bytes: Uint8Array): V;
 }
 
+/** Options for {@link Tango.map} and {@link Tango.sortedMap}. */
 export interface MapOptions<K = unknown, V = unknown, I extends string = string>
   extends ObjectOptions {
-  /** By name. They belong to this thread: others may have different ones, or none. */
+  /**
+   * Secondary indexes by name, for `find`, `range` and `count`. Indexes are local to this thread: other
+   * threads may open the map with different indexes, or with none.
+   *
+   * TypeScript infers the index names together with the map's types. If you give the types explicitly, list
+   * the names too: `tango.map<string, User, 'city'>(…)`.
+   * @default No indexes.
+   */
   readonly indexes?: Readonly<Record<I, IndexDefinition<K, V>>> | undefined;
-  /** Default: any plain data, and what structured clone supports. */
+  /**
+   * A custom encoding for the values. All threads must use the same codec. Reading a value that was set
+   * without the codec throws `ERR_TYPE_MISMATCH`.
+   * @default The built-in encoding, for plain data, `Map`, `Set`, `Date`, `RegExp` and binary data.
+   */
   readonly codec?: ValueCodec<V> | undefined;
   /**
-   * Where values are: in each thread's memory (default), or read from the log on demand. Fixed for the name,
-   * like its type.
+   * Where the values are stored: in the memory of each thread that opens the map (`'memory'`), or only in
+   * the log, from which they are read on demand (`'log'`, see {@link TangoLogMap}). The choice is part of
+   * the object's type, so it is fixed for the name. A sorted map supports only `'memory'`.
+   * @default `'memory'`
    */
   readonly values?: 'memory' | 'log' | undefined;
 }
 
-/** The options of a map whose values are in the log. */
+/** The options of {@link Tango.map} that open a {@link TangoLogMap}. */
 export interface LogMapOptions<K = unknown, V = unknown, I extends string = string>
   extends MapOptions<K, V, I> {
+  /** Stores the values only in the log, from which they are read on demand. */
   readonly values: 'log';
 }
 
-/** The name of an index: one of those that were declared, `I`, or a text known only at run time. */
+/**
+ * The type of an index name argument. A string literal must be one of the declared names `I`. A value of
+ * type `string` is accepted, and is checked at run time.
+ */
 export type IndexName<I extends string, N extends string> = string extends N ? N : I;
 
 const MAP_OPTIONS = ['indexes', 'codec', 'values', 'durability'];
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Validates the options of a map. Throws ERR_INVALID_ARGUMENT. */
 export function checkMapOptions<K, V>(what: string, options: unknown): MapOptions<K, V> {
   if (options === undefined) return {};
   checkKeys(what, options, MAP_OPTIONS);
@@ -59,7 +108,7 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
   const { indexes, codec, values = 'memory' } = options as MapOptions<K, V>;
   if (indexes !== undefined) {
     if (typeof indexes !== 'object' || indexes === null) {
-      throw invalid('indexes', indexes, 'functions by name');
+      throw invalid('indexes', indexes, 'an object that maps index names to functions');
     }
     for (const [name, one] of Object.entries(indexes)) {
       if (typeof one === 'function') continue;
@@ -79,14 +128,14 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
 
 const EXPIRY_OPTIONS = ['ttlMs'];
 
-/** undefined: there is none. Throws ERR_INVALID_ARGUMENT. */
+/** Validates the options and returns their `ttlMs`, if any. Throws ERR_INVALID_ARGUMENT. */
 export function ttlOf(what: string, options: ExpiryOptions): number | undefined {
   checkKeys(what, options, EXPIRY_OPTIONS);
   const { ttlMs } = options;
   return ttlMs === undefined ? undefined : checkTtl(ttlMs);
 }
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Returns `ttlMs` if it is valid, and throws ERR_INVALID_ARGUMENT otherwise. */
 export function checkTtl(ttlMs: unknown): number {
   if (typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)) return ttlMs;
   throw invalid('ttlMs', ttlMs, 'a finite number above 0');

@@ -50,6 +50,7 @@ export type StoredEntry<K> = readonly [
 /** The most elements that an entry has in a checkpoint. */
 export const MAP_ENTRY_LENGTH = 4;
 
+/** The base class of all maps. It holds the entries, indexes and deadlines, and applies operations. */
 export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** For change feeds. With a codec, values are bytes. */
   static describe(operation: unknown): MapChange {

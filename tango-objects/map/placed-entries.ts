@@ -32,6 +32,7 @@ export class KeptPlace<K> implements ApplyContext {
   }
 }
 
+/** Maps each key to the location of its value in the log. */
 export class PlacedEntries<K> extends KeyedMap<K, KeptPlace<K>> {
   /** `at` may be what get() has returned, for a new deadline. */
   override set(key: K, at: ApplyContext, version: number, deadline?: number): void {

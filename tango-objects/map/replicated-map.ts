@@ -52,12 +52,15 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * Linearizable, like every read; blocks only for an entry that its writer has not finished. Keys and
-   * values that are read are frozen. Those that contain something that cannot be frozen (a date, a map,
-   * bytes) are copied for each reader, as is whatever a codec returns.
+   * Returns the value of a key, or `undefined` if the key is absent or its deadline has passed.
+   *
+   * Like every read, it is synchronous and linearizable: it first applies any new changes from the log, and
+   * blocks only if another thread is in the middle of writing an entry. The value is deeply frozen. If it
+   * contains something that cannot be frozen (a `Date`, a `Map`, bytes), or the map has a codec, the caller
+   * gets its own copy instead.
    */
   get(key: K): V | undefined {
-    // The most frequent call: it makes few calls itself, so that they are inlined.
+    // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.
     if (this.isPlain) {
       this.ready(key);
       if (this.expiry?.hides(key)) return undefined;
@@ -70,7 +73,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return kept === undefined ? undefined : this.read(kept);
   }
 
-  /** As get() of each key, all at one moment. Throws ERR_INVALID_ARGUMENT unless `keys` is a collection. */
+  /**
+   * Returns the values of several keys from one consistent snapshot, with `undefined` for each absent key.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `keys` is not an array or another iterable object.
+   */
   getMany(keys: Iterable<K>): (V | undefined)[] {
     if (typeof keys !== 'object' || typeof keys?.[Symbol.iterator] !== 'function') {
       throw invalid('keys', keys, 'an array or another collection');
@@ -78,7 +85,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.valuesOf(Array.from(keys, (key) => this.keyOf(key)));
   }
 
-  /** Whether the key exists, whatever its value. Otherwise as get(). */
+  /** Returns true if the key exists, even if its value is `undefined`. */
   has(key: K): boolean {
     const own = this.keyOf(key);
     this.ready(own);
@@ -86,8 +93,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * For setIfVersion; undefined: the key is absent. If the transaction under way has set the key, this is
-   * Number.MAX_SAFE_INTEGER, which setIfVersion refuses.
+   * Returns the version of a key for {@link setIfVersion}, or `undefined` if the key is absent. The version
+   * changes whenever the key is set. For a key that the current transaction has set, it is
+   * `Number.MAX_SAFE_INTEGER`, which `setIfVersion` rejects.
    */
   versionOf(key: K): number | undefined {
     const own = this.keyOf(key);
@@ -95,7 +103,10 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.expiry?.hides(own) ? undefined : this.stored.version(own);
   }
 
-  /** The entry's deadline, comparable with Date.now(); undefined: it is absent, or never expires. */
+  /**
+   * Returns the time at which an entry expires, comparable with `Date.now()`. Returns `undefined` if the
+   * key is absent or has no deadline.
+   */
   expiresAt(key: K): number | undefined {
     const own = this.keyOf(key);
     this.ready(own);
@@ -103,18 +114,26 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return deadline === NEVER ? undefined : deadline;
   }
 
-  /** How many keys there are, with those that are due and not yet deleted. Linearizable, as every read. */
+  /** The number of keys, including keys that are past their deadline but have not been deleted yet. */
   get size(): number {
     this.ready();
     return this.stored.size;
   }
 
   /**
-   * The entries for which the function of `index`, one of the map's options, returned `value`, in the order
-   * of the map. Values are equal as keys are; undefined finds nothing. Conflicts with every change, since a
-   * change of a key does not know by which index values the key was found. Throws ERR_INVALID_ARGUMENT if
-   * there is no such index, or if its function threw (`cause`) for an existing entry, or returned something
-   * that cannot be a key.
+   * Returns the entries that have `value` in a secondary index, in the map's order. Index values are
+   * compared like keys, and `undefined` matches nothing. In a transaction, it conflicts with every change
+   * of the map.
+   *
+   * @param index The name of an index in {@link MapOptions.indexes}.
+   * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or if the index function threw (see `cause`)
+   *   or returned an invalid key for an existing entry.
+   * @example
+   * ```js
+   * const users = await tango.map('users', { indexes: { city: (user) => user.city } });
+   * await users.set(1, { city: 'Rome' });
+   * console.log(users.find('city', 'Rome')); // [ [ 1, { city: 'Rome' } ] ]
+   * ```
    */
   find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
     this.ready();
@@ -122,10 +141,23 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * The entries whose values in an index are within the bounds, in the order of those values, and once for
-   * each different one. As of one moment, like entries(). O(log n), then O(1) for each entry; the first range
-   * or count of an index puts it in order, in O(n log n). Conflicts and errors as find(); also
-   * ERR_INVALID_ARGUMENT for invalid options, and if the index has a value that a sorted map takes as no key.
+   * Iterates over the entries whose index values are within a range, ordered by index value. An entry
+   * appears once for each distinct index value that it has in the range. Later changes do not affect the
+   * iterator. In a transaction, it conflicts with every change of the map.
+   *
+   * The call is O(log n), and each entry O(1). The first `range` or `count` on an index sorts the index,
+   * which blocks the thread for O(n log n). After that, each change costs an extra O(log n).
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, if the index fails as in {@link find}, or if
+   *   the index contains a value that is not a valid key for a {@link TangoSortedMap}.
+   * @example
+   * ```js
+   * const players = await tango.map('players', { indexes: { score: (p) => p.score } });
+   * await players.set('ann', { score: 7 });
+   * await players.set('bob', { score: 9 });
+   * const best = players.range({ index: 'score', reverse: true, limit: 10 });
+   * console.log(Array.from(best, ([name]) => name)); // [ 'bob', 'ann' ]
+   * ```
    */
   range<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): RangeIterator<K, V> {
     const range = checkRange('range', options);
@@ -133,7 +165,12 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return this.#scanner.range(range);
   }
 
-  /** How many entries range() has, with those that are due and not yet deleted. O(log n). */
+  /**
+   * Counts the entries in a range of an index in O(log n), including entries that are past their deadline
+   * but have not been deleted yet.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
+   */
   count<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): number {
     const range = checkRange('count', options);
     this.ready();
@@ -141,47 +178,61 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * The entries as of this call, whatever is changed or falls due afterwards. Each costs O(1) when it is
-   * asked for, and the iterator may be abandoned.
+   * Iterates over the `[key, value]` pairs as they are at this call. Later changes and expiry do not affect
+   * the iterator. It is lazy, costs O(1) per entry, and may be abandoned. While you hold it, it retains
+   * that state in memory.
    */
   entries(): IterableIterator<[K, V]> {
     this.ready();
     return this.#scanner.entries();
   }
 
-  /** As entries(). */
+  /** Iterates over the keys as they are at this call. See {@link entries}. */
   keys(): IterableIterator<K> {
     this.ready();
     return closable(this.#scanner.keys());
   }
 
-  /** As entries(). */
+  /** Iterates over the values as they are at this call. See {@link entries}. */
   values(): IterableIterator<V> {
     this.ready();
     return closable(this.#scanner.values());
   }
 
-  /** Like Map.forEach, over entries(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
+  /**
+   * Calls `callback` for each entry, like `Map.prototype.forEach`. Later changes do not affect the loop.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `callback` is not a function.
+   */
   forEach(callback: (value: V, key: K, map: this) => void, thisArg?: unknown): void {
     checkFunction('callback', callback);
     for (const [key, value] of this.entries()) callback.call(thisArg, value, key, this);
   }
 
-  /** As entries(). */
+  /** Iterates over the `[key, value]` pairs as they are at this call. See {@link entries}. */
   [Symbol.iterator](): IterableIterator<[K, V]> {
     return this.entries();
   }
 
   /**
-   * Sets the key, whether it exists or not; resolves once that is in the log. Replaces its deadline, or
-   * removes it if there is no `ttlMs`. Reads nothing.
+   * Sets the value of a key, and resolves once the change is in the log. The value is copied immediately.
+   * `ttlMs` replaces the key's deadline; without `ttlMs`, the deadline is removed. In a transaction, it
+   * reads nothing and so causes no retry.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the key or value cannot be encoded, or `ttlMs` is invalid.
+   * @example
+   * ```js
+   * const sessions = await tango.map('sessions');
+   * await sessions.set('s1', { user: 'ann' }, { ttlMs: 3_600_000 });
+   * console.log(sessions.get('s1')); // { user: 'ann' }
+   * ```
    */
   set(key: K, value: V, options?: ExpiryOptions): Promise<void> {
     if (this.isPlain && options === undefined) return this.write([SET, key, value], [key]);
     return this.#set(this.keyOf(key), this.#encoded(value), options);
   }
 
-  /** As set; blocks. */
+  /** Sets the value of a key and blocks until the change is in the log. See {@link set}. */
   setSync(key: K, value: V, options?: ExpiryOptions): void {
     if (this.isPlain && options === undefined) return this.writeSync([SET, key, value], [key]);
     const own = this.keyOf(key);
@@ -190,30 +241,34 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     ]);
   }
 
-  /** Deletes the key; resolves to whether it existed. */
+  /** Deletes a key. Resolves to true if the key existed. */
   delete(key: K): Promise<boolean> {
     const own = this.keyOf(key);
     return this.promised(() => this.#changeIf([DELETE, own]));
   }
 
-  /** As delete; blocks. */
+  /** Deletes a key and blocks until the change is in the log. Returns true if the key existed. */
   deleteSync(key: K): boolean {
     return this.#changeIfSync([DELETE, this.keyOf(key)]);
   }
 
-  /** Deletes all keys; resolves once that is in the log. Reads nothing. */
+  /** Deletes all keys, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void>;
   clear(range?: unknown): Promise<void> {
     return this.promised(() => this.write(this.clearing(range)));
   }
 
-  /** As clear; blocks. */
+  /** Deletes all keys and blocks until the change is in the log. */
   clearSync(): void;
   clearSync(range?: unknown): void {
     this.writeSync(this.clearing(range));
   }
 
-  /** Sets the key if it is absent at that place in the log; resolves to whether it was. */
+  /**
+   * Atomically sets a key if it is absent. Resolves to true if the key was set.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the key or value cannot be encoded, or `ttlMs` is invalid.
+   */
   setIfAbsent(key: K, value: V, options?: ExpiryOptions): Promise<boolean> {
     const own = this.keyOf(key);
     const kept = this.#encoded(value);
@@ -222,15 +277,27 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     );
   }
 
-  /** As setIfAbsent; blocks. */
+  /** Sets a key if it is absent, and blocks for the result. See {@link setIfAbsent}. */
   setIfAbsentSync(key: K, value: V, options?: ExpiryOptions): boolean {
     const deadline = this.#deadlineOf('setIfAbsent', options);
     return this.#changeIfSync(ifAbsentOperation(this.keyOf(key), this.#encoded(value), deadline));
   }
 
   /**
-   * Sets the key unless it was set or deleted since versionOf() returned `version`; resolves to whether it
-   * did. undefined: sets it if it is absent. Throws ERR_INVALID_ARGUMENT if `version` is not a version.
+   * Atomically sets a key if it has not been set or deleted since {@link versionOf} returned `version`.
+   * Resolves to true if the key was set. As with {@link set}, `ttlMs` replaces the key's deadline.
+   *
+   * @param version The expected version, or `undefined` to set the key only if it is absent.
+   * @throws `ERR_INVALID_ARGUMENT` if `version` is not a version, the key or value cannot be encoded, or
+   *   `ttlMs` is invalid.
+   * @example
+   * ```js
+   * const pages = await tango.map('pages');
+   * await pages.set('home', 'draft');
+   * const version = pages.versionOf('home');
+   * console.log(await pages.setIfVersion('home', 'first edit', version)); // true
+   * console.log(await pages.setIfVersion('home', 'second edit', version)); // false
+   * ```
    */
   setIfVersion(
     key: K,
@@ -247,7 +314,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     );
   }
 
-  /** As setIfVersion; blocks. */
+  /** Sets a key if it still has `version`, and blocks for the result. See {@link setIfVersion}. */
   setIfVersionSync(
     key: K,
     value: V,
@@ -261,35 +328,45 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * Makes the entry expire `ttlMs` from now, whether it had a deadline or not; its value and version stay.
-   * Resolves to whether the key exists. ERR_INVALID_ARGUMENT unless `ttlMs` is a finite number above 0.
+   * Makes an entry expire `ttlMs` milliseconds from now, whether or not it had a deadline. Its value and
+   * version do not change. Resolves to false if the key is absent.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
     const own = this.keyOf(key);
     return this.promised(() => this.#changeIf([TOUCH, own, this.#deadlineIn(checkTtl(ttlMs))]));
   }
 
-  /** As touch; blocks. */
+  /** Gives an entry a new deadline, and blocks for the result. See {@link touch}. */
   touchSync(key: K, ttlMs: number): boolean {
     return this.#changeIfSync([TOUCH, this.keyOf(key), this.#deadlineIn(checkTtl(ttlMs))]);
   }
 
   /**
-   * Sets the key to what `fn` makes of its value (undefined if it is absent), and resolves to that. `fn`
-   * gets a copy of its own, which it may change and return. This is a transaction of its own, or a part of
-   * the one under way: `fn` must not await, and may run again. Errors as Tango.transact, and whatever `fn`
-   * throws; nothing is changed then. A key that exists keeps its deadline: `ttlMs` is for a new one.
+   * Atomically replaces the value of a key with the result of `fn`, and resolves to the new value. The call
+   * runs as its own transaction, or as part of the current transaction. If `fn` throws, nothing changes.
+   *
+   * @param fn Receives its own copy of the current value, which it may modify and return, or `undefined` if
+   *   the key is absent. It must be synchronous, and it runs again after a conflict.
+   * @param options `ttlMs` applies only to a new key. An existing key keeps its deadline.
+   * @throws `ERR_CONFLICT` and the other errors of {@link Tango.transact}.
+   * @example
+   * ```js
+   * const hits = await tango.map('hits');
+   * console.log(await hits.update('ann', (n = 0) => n + 1, { ttlMs: 60_000 })); // 1
+   * ```
    */
   update(key: K, fn: (value: V | undefined) => V, options?: ExpiryOptions): Promise<V> {
     return this.transact(() => this.#updated(key, fn, options));
   }
 
-  /** As update; blocks. */
+  /** Replaces a value with the result of `fn`, and blocks until that is committed. See {@link update}. */
   updateSync(key: K, fn: (value: V | undefined) => V, options?: ExpiryOptions): V {
     return this.transactSync(() => this.#updated(key, fn, options));
   }
 
-  /** @internal As setSync, with the deadline itself. */
+  /** @internal Like setSync(), but takes an absolute deadline. */
   setUntilSync(key: K, value: V, deadline: number): void {
     if (Number.isNaN(deadline)) throw invalid('ttlMs', deadline, 'a number');
     const own = this.keyOf(key);
@@ -298,8 +375,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * @internal For imports: as setIfAbsent, but the key gets the deadline in any case. The deadline is a
-   * change of its own, because the value may fill the largest change.
+   * @internal For imports. Like setIfAbsent(), but sets the deadline even if the key existed. The deadline
+   *   is a separate change, because the value alone may have the maximum size of a change.
    */
   async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const own = this.keyOf(key);
@@ -309,20 +386,23 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return isNew;
   }
 
-  /** getMany(), for keys as they are kept. */
+  /** Implements getMany() for keys that keyOf() has normalized. */
   protected valuesOf(keys: readonly K[]): (V | undefined)[] {
-    // For all keys BEFORE the first is looked up: each call may move the view.
+    // Call ready() for all keys BEFORE the first lookup, because each call may advance the view.
     for (const key of keys) this.ready(key);
     return this.#scanner.getMany(keys);
   }
 
-  /** The operation of clear(). A range that was ignored would delete everything. */
+  /** Builds the operation for clear(). Rejects a range, because ignoring it would delete every key. */
   protected clearing(range: unknown): Operation<K> {
     if (range === undefined) return [CLEAR];
     throw invalid('options', range, 'undefined: only a sorted map can clear a range');
   }
 
-  /** Rejects with what `call` throws, except in a body, which would not see a rejected promise. */
+  /**
+   * Turns an error that `call` throws into a rejected promise. In a transaction it rethrows instead,
+   * because the transaction function would not notice a rejection.
+   */
   protected promised<T>(call: () => Promise<T>): Promise<T> {
     try {
       return call();
@@ -338,13 +418,16 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     );
   }
 
-  /** A change that depends on whether its key exists. If the key is due, one transaction does both. */
+  /**
+   * Makes a change whose result depends on whether its key exists. If the key is due, one transaction
+   * expires the key and makes the change.
+   */
   #changeIf(operation: Operation<K>): Promise<boolean> {
     if (this.#binding.isInBody()) return Promise.resolve(this.#changeIfSync(operation));
     const key = operation[1] as K;
     this.#binding.time?.learnDeadlines();
     if (!this.expiry?.isDue(key)) return this.change(operation, [key]);
-    // The body may run later, when the caller has changed what it passed.
+    // Copy the operation: the transaction may run later, after the caller has modified the value.
     const copy = decodeValue(encodeValue(operation, 'the change', Role.OPERATION, 1));
     return this.transact(() => this.#changeIfSync(copy as Operation<K>));
   }
@@ -365,7 +448,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return ttlMs === undefined ? NEVER : this.#deadlineIn(ttlMs);
   }
 
-  /** History has no time, and refuses the change. */
+  /** Returns the deadline `ttlMs` from now. Snapshots have no clock; there the write fails later. */
   #deadlineIn(ttlMs: number): number {
     this.watchDeadlines();
     return (this.#binding.time?.now() ?? 0) + Math.ceil(ttlMs);

@@ -1,4 +1,4 @@
-/** A map whose values are only in the log. */
+/** A map whose view stores the location of each value in the log, instead of the value. */
 
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray } from '../../common/unknown-format.ts';
@@ -18,18 +18,21 @@ import { type KeptPlace, PlacedEntries } from './placed-entries.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { allOf } from './versioned-entries.ts';
 
-/** The most elements that an entry has in a checkpoint. */
+/** The maximum length of the array that represents one entry in a checkpoint. */
 export const LOG_MAP_ENTRY_LENGTH = 7;
 
 /**
- * Behaves and conflicts like TangoMap, but beside the keys a view holds only where in the log each value
- * is: about 150 bytes per key. To read a value, it copies a few KB from the log and decodes the value. So
- * the values may exceed the heap, but they have to fit in the log. Up to a third of the log works well.
- * Above half, compaction, which moves the values along, writes several times as much as the application.
+ * A map that stores its values only in the log, so that they can exceed the heap. Open it with {@link
+ * Tango.map} and `values: 'log'`. It has the same methods and conflicts as {@link TangoMap}.
  *
- * Iteration reads the values one by one. A value that was changed since the iteration began is read as it
- * was; if a trim has passed it, that throws ERR_TRIMMED, except in a transaction. Other errors: see
- * TangoObject.
+ * Each thread holds the keys, plus about 150 bytes per key. A read copies a few KB from the log, which on
+ * disk usually means reading the file, and decodes the value. The values must fit in the log, and should
+ * fill at most a third of it. Above half, compaction writes several times as much as the application,
+ * because it has to copy the live values.
+ *
+ * An iterator reads the values one by one, as they were when it was created. Outside a transaction, it
+ * throws `ERR_TRIMMED` if such a value has since been overwritten and trimmed. {@link TangoObject} lists
+ * the errors that every object can throw.
  */
 export class TangoLogMap<K = unknown, V = unknown, I extends string = string> extends ReplicatedMap<
   K,
@@ -47,7 +50,8 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   /**
-   * As in TangoMap, but reads the log, and blocks while it copies an entry. The value is the reader's own.
+   * Returns the value of a key, or `undefined` if the key is absent or its deadline has passed. It blocks
+   * while it reads the value from the log, and the caller gets its own copy.
    */
   override get(key: K): V | undefined {
     const own = this.keyOf(key);
@@ -56,13 +60,21 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 
   /**
-   * As in TangoMap. The first call after the view has begun at a checkpoint reads all values from the log.
+   * Returns the entries that have `value` in a secondary index, like {@link TangoMap.find}. If this thread
+   * loaded the map from a checkpoint, the first call reads all values from the log to build the indexes.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or the index function failed for an entry.
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
     return atOneMoment(() => super.find(index, value));
   }
 
-  /** As that of any map; each value is read from the log when its turn comes. */
+  /**
+   * Iterates over the `[key, value]` pairs as they are at this call. Each value is read from the log when
+   * the iterator reaches it.
+   *
+   * @throws `ERR_TRIMMED` if a value was overwritten and trimmed before the iterator reached it.
+   */
   override entries(): IterableIterator<[K, V]> {
     return closable(super.entries());
   }
@@ -89,7 +101,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return at;
   }
 
-  /** A value that was set after the view returned `kept` does not count. */
+  /** Reads the value that `kept` refers to, even if the key has been set again since. */
   protected override read(kept: KeptPlace<K>): V {
     const found = this.tryOperationAt(kept.at);
     if (found !== undefined) return this.#valueOf(found) as V;
@@ -101,7 +113,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return this.#valueOf(operation) as V;
   }
 
-  /** Made on first use, since restore() gets no values. */
+  /** Builds the indexes on first use, because a checkpoint does not contain the values. */
   protected override indexed(): KeyIndexes<K, V> {
     while (this.indexes === undefined) {
       const indexes = this.newIndexes();
@@ -149,7 +161,10 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
     return [RELOCATE, key, value, at.position, at.index, at.update];
   }
 
-  /** False: the view has moved meanwhile, because a value that it referred to is trimmed. */
+  /**
+   * Adds all entries to `indexes`. Returns false if a value was trimmed; the view has advanced by then, so
+   * the caller must start over.
+   */
   #tryFill(indexes: KeyIndexes<K, V>): boolean {
     for (const kept of allOf(this.#places.cursor(), ({ value }) => value)) {
       const operation = this.tryOperationAt(kept.at);
@@ -171,7 +186,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   }
 }
 
-/** Everything that `read` finds has to be as of one moment: if that has passed, it tries a later one. */
+/** Runs a read that needs one consistent snapshot. Retries if a value of that snapshot has been trimmed. */
 function atOneMoment<T>(read: () => T): T {
   for (;;) {
     try {
@@ -182,15 +197,15 @@ function atOneMoment<T>(read: () => T): T {
   }
 }
 
-/** The key that was set, and its value. */
+/** Returns the key and the value of an operation that sets a key. */
 function settingOf<K>(operation: Operation<K>): readonly [key: K, value: unknown] {
   const [, key, value] = operation;
   if (operation.length < 3)
-    throw new TangoError('ERR_CORRUPT', 'a value is no longer where it was');
+    throw new TangoError('ERR_CORRUPT', 'the log has no value at the location that the map refers to');
   return [key as K, value];
 }
 
-/** The value that was to be read has been replaced, and trimmed. */
+/** Thrown when the value to be read has been overwritten and then trimmed. */
 class PassedError extends TangoError {
   constructor(object: string, position: number) {
     const text = `a value was changed and trimmed before it was read: object=${object}`;

@@ -1,15 +1,21 @@
-/** A map in which each key conflicts by itself (Tango, section 3). */
+/** A hash map with conflict detection per key (Tango, section 3). */
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 
 /**
- * Keys are equal as in a Map. Keys that are not primitives are equal if their encodings are: objects with
- * the same properties in the same order. Iteration is in the order in which keys were first set. Reading a
- * key conflicts only with changes of that key; `size` and iteration conflict with every change.
+ * A map of keys to values that all threads share. Open it with {@link Tango.map}.
  *
- * Operations on a key, `size` and `clear` are O(1), iteration is O(n). A key that is not a primitive is
- * encoded, which takes time in proportion to its size. Errors: see TangoObject.
+ * Reads are synchronous. Changes return promises, and each has a blocking `Sync` variant for use in
+ * transactions. Entries can expire (docs/guides/expiry.md) and can be found through secondary indexes.
+ *
+ * Primitive keys are compared as in a `Map`. Object keys are equal if they have the same properties in the
+ * same order. A key has at most 65,536 characters, or that many encoded bytes. Iteration is in insertion
+ * order. In a transaction, reading a key conflicts only with changes of that key and with `clear`, while
+ * `size` and iteration conflict with every change.
+ *
+ * Operations on one key, `size` and `clear` are O(1). An object key is encoded on each use, in time
+ * proportional to its size. {@link TangoObject} lists the errors that every object can throw.
  */
 export class TangoMap<K = unknown, V = unknown, I extends string = string> extends ReplicatedMap<
   K,

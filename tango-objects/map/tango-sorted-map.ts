@@ -1,4 +1,4 @@
-/** A map in the order of its keys. */
+/** A map that is sorted by key, stored in a B+ tree. */
 
 import { invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
@@ -31,19 +31,25 @@ import { ReplicatedMap } from './replicated-map.ts';
 import { TIMELESS } from './versioned-entries.ts';
 
 /**
- * Keys are null, booleans, numbers, bigints, strings, Uint8Arrays (Buffers count as these), Dates, and
- * arrays of all these; any other key throws ERR_INVALID_ARGUMENT. Types come in this order, and within a
- * type: false before true; numbers from -Infinity to Infinity, then NaN; bigints by value, after all
- * numbers; strings by UTF-16 code units; bytes one by one; dates by time; arrays by their first difference,
- * and a shorter array before a longer one that begins with it. Keys are equal if neither comes before the
- * other: 0 and -0 are, 1 and 1n are not.
+ * A map that is sorted by key, with ranges and ranks. Open it with {@link Tango.sortedMap}. It also has all
+ * methods of {@link TangoMap}.
  *
- * What conflicts in transactions is in docs/guides/objects.md: a change does not know whether its key is new,
- * nor where it will be.
+ * Keys sort by type first, in this order. Any other key throws `ERR_INVALID_ARGUMENT`.
  *
- * Operations on a key, `first`, `last`, `floor`, `ceiling`, `rank` and `count` are O(log n), and m entries of
- * a range O(log n + m). `size` and `clear` are O(1); clearing a range is O(log n), plus its length if there
- * are indexes. Transactions copy O(log n) for each change. Errors: see TangoObject.
+ * 1. `null`, `false`, `true`
+ * 2. Numbers, from `-Infinity` to `Infinity`, then `NaN`. `0` and `-0` are the same key.
+ * 3. Bigints, so `1` and `1n` are different keys.
+ * 4. Strings, by UTF-16 code unit.
+ * 5. `Uint8Array` and `Buffer`, byte by byte.
+ * 6. Dates, by time.
+ * 7. Arrays of all these, by the first element that differs. A prefix sorts before a longer array.
+ *
+ * In a transaction, `range`, `count`, `rank`, `first` and `last` conflict with every change of the map. So
+ * do `floor` and `ceiling`, unless the exact key exists.
+ *
+ * Operations on one key, `first`, `last`, `floor`, `ceiling`, `rank` and `count` are O(log n). Reading m
+ * entries of a range is O(log n + m). `size` and `clear` are O(1). {@link TangoObject} lists the errors
+ * that every object can throw.
  */
 export class TangoSortedMap<
   K = unknown,
@@ -63,8 +69,17 @@ export class TangoSortedMap<
   }
 
   /**
-   * The entries as of one moment, whatever is changed during the iteration. There are none if no key is
-   * within the bounds. With `index`, as in a TangoMap. Throws ERR_INVALID_ARGUMENT for invalid options.
+   * Iterates over the entries in a range of keys, by default all entries. Later changes do not affect the
+   * iterator. With the `index` option, it works like {@link TangoMap.range}.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   * @example
+   * ```js
+   * const visits = await tango.sortedMap('visits');
+   * for (const hour of [9, 12, 15, 18]) await visits.set(hour, 2 * hour);
+   * console.log([...visits.range({ gte: 12, lt: 18 })]); // [ [ 12, 24 ], [ 15, 30 ] ]
+   * console.log([...visits.range({ reverse: true, limit: 1 })]); // [ [ 18, 36 ] ]
+   * ```
    */
   override range<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
@@ -72,14 +87,22 @@ export class TangoSortedMap<
     return super.range(options as IndexRangeOptions);
   }
 
-  /** How many entries range() has, with those that are due and not yet deleted. */
+  /**
+   * Counts the entries in a range in O(log n), including entries that are past their deadline but have not
+   * been deleted yet.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   */
   override count<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
   ): number {
     return super.count(options as IndexRangeOptions);
   }
 
-  /** How many keys come before this one; undefined: it is absent. Counts what is due until it is deleted. */
+  /**
+   * Returns the number of keys before `key`, or `undefined` if `key` is absent. Keys that are past their
+   * deadline count until they are deleted.
+   */
   rank(key: K): number | undefined {
     const own = orderedKey(key);
     this.ready();
@@ -87,36 +110,46 @@ export class TangoSortedMap<
   }
 
   /**
-   * Deletes the keys that range() has at the change's place in the log; by default all. One small change,
-   * which reads nothing. Rejects with ERR_INVALID_ARGUMENT for invalid options, and for `index`.
+   * Deletes the keys in a range, by default all keys, and resolves once the change is in the log. It is one
+   * small change, however many keys it deletes, and in a transaction it reads nothing. It takes O(log n),
+   * plus time for each deleted key if the map has indexes.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or `index` is given.
+   * @example
+   * ```js
+   * const visits = await tango.sortedMap('visits');
+   * for (const hour of [9, 12, 15]) await visits.set(hour, 1);
+   * await visits.clear({ lt: 12 });
+   * console.log([...visits.keys()]); // [ 12, 15 ]
+   * ```
    */
   override clear(options?: RangeOptions<K>): Promise<void> {
     return this.promised(() => this.write(this.clearing(options)));
   }
 
-  /** As clear; blocks. */
+  /** Deletes the keys in a range and blocks until the change is in the log. See {@link clear}. */
   override clearSync(options?: RangeOptions<K>): void {
     this.writeSync(this.clearing(options));
   }
 
-  /** The entry with the lowest key; undefined: the map is empty. */
+  /** Returns the entry with the lowest key, or `undefined` if the map is empty. */
   first(): [K, V] | undefined {
     this.ready();
     return this.#firstOf(WHOLE);
   }
 
-  /** The entry with the highest key; undefined: the map is empty. */
+  /** Returns the entry with the highest key, or `undefined` if the map is empty. */
   last(): [K, V] | undefined {
     this.ready();
     return this.#firstOf({ reverse: true });
   }
 
-  /** The entry with the highest key that is at most `key`; undefined: there is none. */
+  /** Returns the entry with the highest key that is at most `key`, or `undefined` if there is none. */
   floor(key: K): [K, V] | undefined {
     return this.#nearest(orderedKey(key), true);
   }
 
-  /** The entry with the lowest key that is at least `key`; undefined: there is none. */
+  /** Returns the entry with the lowest key that is at least `key`, or `undefined` if there is none. */
   ceiling(key: K): [K, V] | undefined {
     return this.#nearest(orderedKey(key), false);
   }
@@ -159,6 +192,7 @@ export class TangoSortedMap<
     return super[GROWTH_OF](operation);
   }
 
+  /** Returns the ranks `[from, to)` of the entries that a CLEAR_RANGE operation deletes. */
   #ranksOf([, range, now]: ClearRange): [from: number, to: number] {
     const cursor = new RangeCursor(this.#sorted.root, range);
     cursor.passLive(range.offset ?? 0, now);
@@ -167,7 +201,7 @@ export class TangoSortedMap<
     return range.reverse ? [cursor.place, first] : [first, cursor.place];
   }
 
-  /** If the key itself exists, no other one matters. */
+  /** Implements floor() and ceiling(). If the exact key exists, the read depends only on that key. */
   #nearest(key: K, isFloor: boolean): [K, V] | undefined {
     if (!this.has(key)) this.ready();
     return this.#firstOf(isFloor ? { lte: key, reverse: true } : { gte: key });

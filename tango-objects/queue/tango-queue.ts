@@ -1,4 +1,4 @@
-/** A queue whose producers never wait for each other (Tango, section 3): first in, first out. */
+/** A first-in, first-out queue whose producers never conflict with each other (Tango, section 3). */
 
 import { abortedError, checkKeys, checkSignal } from '../../common/arguments.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
@@ -22,7 +22,7 @@ import { contentOf, type Kept, keep, ownCopyOf, shown } from '../base/stored-val
 import { WaitingLine } from '../base/wait-queue.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 
-/** What a change does, as stored in the log. */
+/** Operation codes, as stored in the log. */
 const PUSH = 0;
 const SHIFT = 1;
 const CLEAR = 2;
@@ -33,27 +33,40 @@ type Operation<T> =
   | readonly [typeof SHIFT]
   | readonly [typeof CLEAR];
 
-/** The key for what is in front, and the one for where the next element goes. */
+/** The conflict keys for the front and the back of the queue. */
 const HEAD = 'head';
 const TAIL = 'tail';
 
-/** The result of a shift that found the queue empty: undefined may be a value. */
+/** The result of a shift on an empty queue. A symbol is needed because undefined is a valid element. */
 const NOTHING = Symbol('nothing');
 
 type Shifted<T> = Kept<T> | typeof NOTHING;
 
-/** With fewer released elements, moving the rest is not worth it. */
+/** The minimum number of shifted elements that makes compacting the array worthwhile. */
 const RELEASED_MIN = 64;
 
 /**
- * Elements in the order in which they were pushed. Each is shifted exactly once, by the thread whose shift
- * comes first in the log. push and shift are O(1). What conflicts in transactions is in
- * docs/guides/objects.md. Errors: see TangoObject.
+ * A first-in, first-out queue that all threads share. Open it with {@link Tango.queue}.
+ *
+ * Each element is removed exactly once, by the thread whose request reaches the log first. For work that
+ * must be retried after a failure, use {@link TangoJobs}. `push` and `shift` are O(1).
+ *
+ * In a transaction, `peek` and `shift` conflict with other shifts and with `clear`, but with `push` only if
+ * the queue was empty. `length` and iteration conflict with every change. {@link TangoObject} lists the
+ * errors that every object can throw.
+ *
+ * @example
+ * ```js
+ * const emails = await tango.queue('emails');
+ * const next = emails.take();
+ * await emails.push('welcome', 'invoice');
+ * console.log(await next, emails.length); // welcome 1
+ * ```
  */
 export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'queue';
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): unknown {
     OPERATIONS.check(operation);
     const [kind, ...values] = operation as Operation<unknown>;
@@ -62,18 +75,19 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   readonly #binding: ObjectBinding;
-  /** The elements from #first on; those before #head are released. */
+  /** The elements from number #first on. The elements before #head have already been shifted. */
   #elements: Kept<T | undefined>[] = [];
   /**
-   * The numbers of #elements[0], and of the next to be shifted: elements are numbered as they were pushed.
+   * Elements are numbered in push order. #first is the number of #elements[0], and #head is the number of
+   * the next element to shift.
    */
   #first = 0;
   #head = 0;
-  /** From this number on, elements were pushed on trial. */
+  /** The number of the first speculatively pushed element, or Infinity outside speculation. */
   #trialTail = Number.POSITIVE_INFINITY;
-  /** Iterators may read #elements below this index: what is shifted stays there until the rest moves. */
+  /** Iterators may still read #elements below this index, so shift must not clear those slots. */
   #iterated = 0;
-  /** The callers of take() in this thread. */
+  /** Makes this thread's take() calls claim elements one at a time, in order. */
   readonly #line = new WaitingLine();
   /** Elements below this number are already claimed by take() in this thread. */
   #claimed = 0;
@@ -85,27 +99,27 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /**
-   * The element that shift would return; undefined: there is none. Linearizable, like every read. What is
-   * read is frozen, or the reader's own copy, as in a TangoMap; what is taken out belongs to the taker.
+   * Returns the first element without removing it, or `undefined` if the queue is empty. The element is
+   * frozen, or copied if it cannot be frozen. Like every read, it is synchronous and linearizable.
    */
   peek(): T | undefined {
     this.#readHead();
     return shown(this.#elements[this.#head - this.#first]);
   }
 
-  /** How many elements there are. Linearizable, as every read. */
+  /** The number of elements in the queue. */
   get length(): number {
     this.ready();
     return this.#tail - this.#head;
   }
 
-  /** The elements as of one moment, whatever is changed during the iteration. */
+  /** Iterates over the elements as they are at this call, oldest first, without removing them. */
   values(): IterableIterator<T> {
     this.ready();
     const elements = this.#elements as Kept<T>[];
     const end = elements.length;
     const lasting = Math.min(this.#tail, this.#trialTail) - this.#first;
-    // What was pushed on trial leaves the array with the trial.
+    // Copy the speculative elements, because a rollback removes them from the array.
     const onTrial = elements.slice(lasting);
     this.#iterated = lasting;
     let next = this.#head - this.#first;
@@ -116,56 +130,61 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  /** As values(). */
+  /** Iterates over the elements as they are at this call. See {@link values}. */
   [Symbol.iterator](): IterableIterator<T> {
     return this.values();
   }
 
-  /** Adds values at the end, all together; resolves once they are in the log. */
+  /** Atomically adds values at the end, and resolves once they are in the log. It reads nothing. */
   push(...values: T[]): Promise<void> {
     return this.write([PUSH, ...values], [TAIL]);
   }
 
-  /** As push; blocks. */
+  /** Adds values at the end and blocks until they are in the log. See {@link push}. */
   pushSync(...values: T[]): void {
     this.writeSync([PUSH, ...values], [TAIL]);
   }
 
   /**
-   * Removes the first element and resolves to it, or to undefined if there is none. No other thread
-   * gets it. A thread that dies before the promise resolves loses the element, unless it was shifted in
-   * a transaction that stores it elsewhere.
+   * Removes the first element and resolves to it, or to `undefined` if the queue is empty. No other thread
+   * gets the element, and the caller may modify it. If this thread dies before the promise resolves, the
+   * element is lost. To prevent that, shift it in a transaction that also stores it elsewhere.
    */
   shift(): Promise<T | undefined> {
     if (this.#binding.isInBody()) return Promise.resolve(this.shiftSync());
     return this.change<Shifted<T>>([SHIFT], [HEAD]).then(elementOf);
   }
 
-  /** As shift; blocks. */
+  /** Removes and returns the first element, and blocks until that is in the log. See {@link shift}. */
   shiftSync(): T | undefined {
     if (this.#binding.isInBody()) this.#readHead();
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
   }
 
   /**
-   * Waits for an element and removes it; keeps the thread alive meanwhile. Waiters of one thread are served
-   * roughly in order; between threads the fastest wins. `signal`: ERR_ABORTED, and nothing is taken; once an
-   * element has been requested from the log it is too late, and the element is delivered. A thread that ends
-   * at that moment, killed or by close(), loses the element, as with shift. Rejects with ERR_CLOSED,
-   * ERR_INVALID_ARGUMENT and the errors of a change; throws ERR_UNSUPPORTED in the body of a transaction.
+   * Waits until the queue has an element, removes it, and resolves to it. Waiting keeps the thread alive.
+   * The calls of one thread are served roughly in order; between threads, the fastest wins.
+   *
+   * Once the removal has been sent to the log, `signal` has no effect and the element is delivered. If the
+   * thread dies or closes the log at that moment, the element is lost, as with {@link shift}.
+   *
+   * @throws `ERR_ABORTED` if `options.signal` is aborted. No element is removed.
+   * @throws `ERR_CLOSED` if the log is closed while the call waits.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   * @throws `ERR_UNSUPPORTED` in a transaction. Use {@link shiftSync} there.
    */
   take(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<T> {
-    // Checked immediately: what is refused in a body has to fail the body.
+    // Throw synchronously, so that the error fails the transaction function.
     this.outsideBody('an element is waited for');
     return inTurns(this.#taken(options));
   }
 
-  /** Removes all elements; resolves once that is in the log. Reads nothing. */
+  /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
     return this.write([CLEAR]);
   }
 
-  /** As clear; blocks. */
+  /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
     this.writeSync([CLEAR]);
   }
@@ -194,7 +213,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     OPERATIONS.check(operation);
     if (operation[0] === PUSH) return elementsSize(operation.slice(1));
     if (operation[0] === CLEAR) return FREES_UNKNOWN;
-    // All shifts have the same key, but each removes another element.
+    // All shifts have the same conflict key, but each removes a different element.
     const [next, freed] = [this.#head + (earlier?.count ?? 0), earlier?.bytes ?? 0];
     if (next >= this.#tail) return Math.min(-freed, ALWAYS_ALLOWED);
     return -freed - elementSize(contentOf(this.#elements[next - this.#first]));
@@ -205,7 +224,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return this.#tail - this.#head;
   }
 
-  /** The number of the first element, then the elements. */
+  /** A checkpoint contains the number of the first element, followed by the elements. */
   protected freeze(): FrozenState {
     return frozenState([this.#head], mapped(this.#held(), contentOf));
   }
@@ -221,7 +240,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  /** Nothing is released on trial: what was pushed is behind the others, and is removed. */
+  /** No slot is released during speculation, so a rollback only truncates the array and resets #head. */
   protected override tryOut(): Undo {
     const head = this.#head;
     const tail = this.#tail;
@@ -242,7 +261,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return this.#elements.slice(this.#head - this.#first) as Kept<T>[];
   }
 
-  /** The first element stays the same whatever is pushed: the end matters only if no other ones are left. */
+  /** Records a read of the first element. Pushes affect that read only if no committed element is left. */
   #readHead(): void {
     this.ready(HEAD);
     if (this.#head >= Math.min(this.#tail, this.#trialTail)) this.ready(TAIL);
@@ -252,12 +271,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     checkKeys('take', options, ['signal']);
     const signal = checkSignal(options.signal);
     for (let isBack = false; ; isBack = true) {
-      // The line would not notice a signal that was raised while the log was asked.
+      // #line does not notice a signal that was aborted while the previous claim was in flight.
       if (signal?.aborted) throw abortedError(signal);
       await this.#line.stand(signal, isBack);
       let claim: Promise<Shifted<T>>;
       try {
-        // An element that no call in this thread has claimed.
+        // Wait for an element that no other call in this thread has claimed.
         const isFree = () => this.#tail > Math.max(this.#head, this.#claimed) || undefined;
         await this.until(() => this.query(isFree), signal);
         claim = this.#claim();
@@ -269,14 +288,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     }
   }
 
-  /** NOTHING: another thread was faster. */
+  /** Sends a shift to the log. Resolves to NOTHING if another thread was faster. */
   async #claim(): Promise<Shifted<T>> {
-    // No element that is still to come: the one that was free may have been shifted since.
+    // Never claim beyond the tail: the free element may have been shifted in the meantime.
     this.#claimed = Math.min(Math.max(this.#claimed, this.#head) + 1, this.#tail);
     try {
       return await this.change<Shifted<T>>([SHIFT], [HEAD]);
     } catch (error) {
-      // The element may still be there.
+      // The element may still be in the queue, so forget all claims.
       this.#claimed = 0;
       throw error;
     }
@@ -292,7 +311,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     return element;
   }
 
-  /** Moves the rest once half of the array is released, so that pushing and shifting stay O(1). */
+  /** Compacts the array once half of it has been shifted, which keeps push and shift amortized O(1). */
   #release(): void {
     if (this.#trialTail !== Number.POSITIVE_INFINITY) return;
     const released = this.#head - this.#first;

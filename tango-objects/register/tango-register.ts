@@ -1,4 +1,4 @@
-/** One value (Tango, section 3, figure 3). */
+/** A register, which holds a single value (Tango, section 3, figure 3). */
 
 import { unknownFormat } from '../../common/unknown-format.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
@@ -8,17 +8,20 @@ import type { RegisterChange } from '../base/change-types.ts';
 import { isSame } from '../base/same-value.ts';
 import { contentOf, type Kept, keep, shown } from '../base/stored-value.ts';
 
-/** The value to set, and what must be there before. */
+/** The new value and, for compareAndSet(), the expected current value. */
 type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | undefined];
 
 /**
- * Every operation is O(1), apart from encoding the value and, for compareAndSet, comparing two values,
- * which take time in proportion to their size. Errors: see TangoObject.
+ * A single value that all threads share. Open it with {@link Tango.register}.
+ *
+ * Every operation takes time proportional to the size of the value at most. In a transaction, `get` and
+ * `compareAndSet` conflict with every change of the register, while `set` reads nothing. {@link
+ * TangoObject} lists the errors that every object can throw.
  */
 export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   static readonly typeName: string = 'register';
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): RegisterChange {
     checkOperation(operation);
     const [value, expected] = operation as Operation<unknown>;
@@ -27,30 +30,45 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
 
   #value: Kept<T | undefined>;
 
-  /** undefined before the first set. Linearizable. Frozen, or the reader's own copy, as in a TangoMap. */
+  /**
+   * Returns the value, or `undefined` if it has never been set. The value is frozen, or copied if it cannot
+   * be frozen. Like every read, it is synchronous and linearizable.
+   */
   get(): T | undefined {
     return this.query(() => shown(this.#value));
   }
 
-  /** Resolves once the value is in the log. */
+  /**
+   * Sets the value, and resolves once the change is in the log.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the value cannot be encoded.
+   */
   set(value: T): Promise<void> {
     return this.write([value]);
   }
 
-  /** As set; blocks. */
+  /** Sets the value and blocks until the change is in the log. See {@link set}. */
   setSync(value: T): void {
     this.writeSync([value]);
   }
 
   /**
-   * Sets `value` if the register holds `expected` at that place in the log; resolves to whether it did.
-   * Values are compared strictly, by their content (util.isDeepStrictEqual).
+   * Atomically sets `value` if the register currently holds `expected`. Resolves to true if it did. Values
+   * are compared by content, as by `util.isDeepStrictEqual`.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if either value cannot be encoded.
+   * @example
+   * ```js
+   * const leader = await tango.register('leader');
+   * console.log(await leader.compareAndSet(undefined, 'ann')); // true
+   * console.log(await leader.compareAndSet(undefined, 'bob')); // false
+   * ```
    */
   compareAndSet(expected: T | undefined, value: T): Promise<boolean> {
     return this.change([value, expected]);
   }
 
-  /** As compareAndSet; blocks. */
+  /** Sets `value` if the register holds `expected`, and blocks for the result. See {@link compareAndSet}. */
   compareAndSetSync(expected: T | undefined, value: T): boolean {
     return this.changeSync([value, expected]);
   }
@@ -80,7 +98,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
     this.#value = keep(state as T | undefined);
   }
 
-  /** The value is never changed in place. */
+  /** Saving a reference is enough for the rollback, because the value is never modified in place. */
   protected override tryOut(): Undo {
     const value = this.#value;
     return nestable(() => {
@@ -89,7 +107,7 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   }
 }
 
-/** Its operations have no code: their length tells them apart. */
+/** Validates a stored operation. Register operations have no code; their length distinguishes them. */
 function checkOperation(operation: unknown): void {
   const length = Array.isArray(operation) ? operation.length : 0;
   if (length === 1 || length === 2) return;

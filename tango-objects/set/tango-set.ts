@@ -1,4 +1,4 @@
-/** A set in which each member conflicts by itself. */
+/** A set with conflict detection per value. */
 
 import { checkFunction } from '../../common/arguments.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -19,7 +19,7 @@ import { KeyedMap } from '../collections/keyed-map.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { allOf, TIMELESS } from '../map/versioned-entries.ts';
 
-/** What a change does, as stored in the log. */
+/** Operation codes, as stored in the log. */
 const ADD = 0;
 const DELETE = 1;
 const CLEAR = 2;
@@ -28,17 +28,19 @@ const OPERATIONS = new OperationTable('set', { [ADD]: 2, [DELETE]: 2, [CLEAR]: 1
 type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [typeof CLEAR];
 
 /**
- * Values are equal as the keys of a TangoMap are, and in the order in which they were added. Checking for a
- * value conflicts only with changes of that value; `size` and iteration conflict with every change.
+ * A set of unique values that all threads share. Open it with {@link Tango.set}.
  *
- * `has`, `size`, `add`, `delete` and `clear` are O(1), iteration is O(n). A value that is not a primitive
- * is encoded, which takes time in proportion to its size. Values that are read are frozen, or the reader's
- * own copy, as in a TangoMap. Errors: see TangoObject.
+ * Values are compared like the keys of a {@link TangoMap}, and iterate in insertion order. Values that you
+ * read are frozen, or copied if they cannot be frozen. In a transaction, `has`, `add` and `delete` conflict
+ * only with changes of that value and with `clear`, while `size` and iteration conflict with every change.
+ *
+ * `has`, `size`, `add`, `delete` and `clear` are O(1). An object value is encoded on each use, in time
+ * proportional to its size. {@link TangoObject} lists the errors that every object can throw.
  */
 export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'set';
 
-  /** For change feeds. */
+  /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): SetChange {
     OPERATIONS.check(operation);
     const [kind, value] = operation as Operation<unknown>;
@@ -48,70 +50,78 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   readonly #members = new KeyedMap<T, undefined>();
 
-  /** Linearizable, like every read; blocks only for an entry that its writer has not finished. */
+  /** Returns true if the set contains the value. Like every read, it is synchronous and linearizable. */
   has(value: T): boolean {
     this.ready(value);
     return this.#members.has(value);
   }
 
-  /** How many values there are. Linearizable, like every read. */
+  /** The number of values in the set. */
   get size(): number {
     this.ready();
     return this.#members.size;
   }
 
-  /** The values, keys() and entries() are those of one moment, whatever is changed meanwhile. */
+  /** Iterates over the values as they are at this call. Later changes do not affect the iterator. */
   values(): IterableIterator<T> {
     return this.#iterator((value) => value);
   }
 
-  /** As values(). */
+  /** Iterates over the values. It is an alias of {@link values}, as in a JavaScript `Set`. */
   keys(): IterableIterator<T> {
     return this.values();
   }
 
-  /** Each value twice, as in a Set. */
+  /** Iterates over `[value, value]` pairs, as in a JavaScript `Set`. See {@link values}. */
   entries(): IterableIterator<[T, T]> {
     return closable(this.#iterator((value): [T, T] => [value, value]));
   }
 
-  /** Like Set.forEach, over values(). Throws ERR_INVALID_ARGUMENT if `callback` is not a function. */
+  /**
+   * Calls `callback` for each value, like `Set.prototype.forEach`. Later changes do not affect the loop.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `callback` is not a function.
+   */
   forEach(callback: (value: T, same: T, set: this) => void, thisArg?: unknown): void {
     checkFunction('callback', callback);
     for (const value of this.values()) callback.call(thisArg, value, value, this);
   }
 
-  /** As values(). */
+  /** Iterates over the values as they are at this call. See {@link values}. */
   [Symbol.iterator](): IterableIterator<T> {
     return this.values();
   }
 
-  /** Resolves to whether the value was absent, and was added. */
+  /**
+   * Adds a value. Resolves to true if the value was absent.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the value cannot be encoded or is too large for a key.
+   */
   add(value: T): Promise<boolean> {
     return this.change([ADD, value], [value]);
   }
 
-  /** As add; blocks. */
+  /** Adds a value and blocks until the change is in the log. Returns true if the value was absent. */
   addSync(value: T): boolean {
     return this.changeSync([ADD, value], [value]);
   }
 
-  /** Resolves to whether the value was there. */
+  /** Removes a value. Resolves to true if the value was present. */
   delete(value: T): Promise<boolean> {
     return this.change([DELETE, value], [value]);
   }
 
-  /** As delete; blocks. */
+  /** Removes a value and blocks until the change is in the log. Returns true if the value was present. */
   deleteSync(value: T): boolean {
     return this.changeSync([DELETE, value], [value]);
   }
 
-  /** Resolves once it is in the log. */
+  /** Removes all values, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
     return this.write([CLEAR]);
   }
 
-  /** As clear; blocks. */
+  /** Removes all values and blocks until the change is in the log. */
   clearSync(): void {
     this.writeSync([CLEAR]);
   }
