@@ -1,16 +1,19 @@
-/** Part of the view of an object in which sessions hold something: the sessions that have ended. */
+/** Tracks expired sessions, for objects in which a session can hold something (locks, ephemeral nodes). */
 import {
   incarnationOf,
   type OwnSession,
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 
-/** Those of live threads alone: what they still append is refused, while dead threads append nothing. */
+/**
+ * The ended sessions of threads that are still alive. Such a thread may still append requests, which must
+ * be rejected. A dead thread appends nothing, so its sessions are forgotten.
+ */
 export class EndedSessions {
   readonly #own: OwnSession | undefined;
   #ended = new Set<SessionId>();
 
-  /** `own`: the session of this thread, which learns here what it has lost; undefined in a read-only view. */
+  /** @param own This thread's session, which is notified when it has ended. Undefined in a read-only view. */
   constructor(own: OwnSession | undefined) {
     this.#own = own;
   }
@@ -23,7 +26,9 @@ export class EndedSessions {
     return this.#ended;
   }
 
-  /** See SessionHolder.endSession. */
+  /**
+   * Records the end of a session. `isDead` means that its thread has exited. See SessionHolder.endSession.
+   */
   end(session: SessionId, isDead: boolean): void {
     if (!isDead) {
       this.#ended.add(session);
@@ -34,7 +39,10 @@ export class EndedSessions {
     for (const one of this.#ended) if (incarnationOf(one) === dead) this.#ended.delete(one);
   }
 
-  /** AFTER the rest of the view was restored: this thread may react to what it has lost. */
+  /**
+   * Restores the set from a checkpoint. Call it AFTER the rest of the view is restored, because this thread
+   * may react to the loss of its session immediately.
+   */
   restore(ended: readonly SessionId[]): void {
     this.#ended = new Set(ended);
     for (const session of ended) this.#own?.lost(session);

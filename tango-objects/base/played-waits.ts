@@ -1,7 +1,10 @@
-/** Plays the log while calls in this thread wait for news from apply(): there may be no reads that do it. */
+/**
+ * Keeps a view playing the log while calls in this thread wait for apply() to wake them. Views normally
+ * advance only on reads, and a waiting thread may not be reading.
+ */
 import { apart } from '../../shared-memory/real-time.ts';
 
-/** Plays the log until `look`, which is called each time the view has caught up, returns true. */
+/** Plays the log, and calls `look` each time the view has caught up. Resolves when `look` returns true. */
 export type PlayUntil = (look: () => true | undefined) => Promise<unknown>;
 
 /** Base class for a collection of waiting calls. It runs one playback loop while any call waits. */
@@ -15,19 +18,19 @@ export abstract class PlayedWaits {
 
   protected abstract isWaitedFor(): boolean;
 
-  /** Nothing more will be told. */
+  /** Rejects all waiting calls, because playback has failed and nothing will wake them. */
   protected abstract fail(error: unknown): void;
 
-  /** Call AFTER a wait has begun. */
+  /** Starts the playback loop unless it is running. Call it AFTER registering a waiter. */
   play(): void {
     if (this.#isPlaying) return;
     this.#isPlaying = true;
-    // Outside the first caller's context, since it goes on for later ones.
+    // Leave the first caller's async context, because the loop also serves later callers.
     void apart(() => this.#play());
   }
 
   async #play(): Promise<void> {
-    // Not within the body of a transaction, where nothing can wait.
+    // Defer the start: the caller may be in a transaction function, where waiting is not allowed.
     await null;
     try {
       await this.#playUntil(() => {

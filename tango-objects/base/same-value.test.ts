@@ -1,4 +1,4 @@
-/** Equality of values: that of util.isDeepStrictEqual, and how much of a value is looked at. */
+/** Tests that isSame() agrees with util.isDeepStrictEqual, and does not compare shared objects repeatedly. */
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -7,7 +7,7 @@ import { isSame, throughLog } from './same-value.ts';
 
 const same = suite('same-value');
 
-/** So few that two of them are often alike. */
+/** A small set of leaves, so that two generated values are often equal. */
 const leaf = fc.constantFrom<() => unknown>(
   () => 0,
   () => -0,
@@ -41,7 +41,7 @@ const value = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 })).value;
 
-/** The same content; what has no order has another one. */
+/** Returns an equal value in which the order of properties, Map entries and Set elements is reversed. */
 function reordered(one: unknown): unknown {
   if (Array.isArray(one)) return one.map(reordered);
   if (one instanceof Set) return new Set([...one].reverse().map(reordered));
@@ -55,7 +55,10 @@ function reordered(one: unknown): unknown {
   return Object.fromEntries(entries.map(([name, inner]) => [name, reordered(inner)]));
 }
 
-/** undefined: it has failed, as Node 22 and 24 do for some maps with the key null. */
+/**
+ * Returns undefined if isDeepStrictEqual throws, as it does in Node 22 and 24 for some Maps with a null
+ * key.
+ */
 function deepEqual(one: unknown, other: unknown): boolean | undefined {
   try {
     return isDeepStrictEqual(one, other);
@@ -64,7 +67,7 @@ function deepEqual(one: unknown, other: unknown): boolean | undefined {
   }
 }
 
-same('equal is what util.isDeepStrictEqual says, also if parts are shared', () => {
+same('agrees with util.isDeepStrictEqual, also for values with shared objects', () => {
   let equal = 0;
   fc.assert(
     fc.property(value, value, fc.boolean(), (one, other, isCopy) => {
@@ -83,7 +86,7 @@ same('equal is what util.isDeepStrictEqual says, also if parts are shared', () =
 interface Node {
   readonly isSet: boolean;
   readonly label: number;
-  /** The numbers of the nodes that are in it. */
+  /** The indexes of the nodes that this node refers to. */
   readonly to: readonly number[];
 }
 
@@ -102,7 +105,7 @@ function built(nodes: readonly Node[]): object[] {
   return all;
 }
 
-/** Which nodes nothing tells apart: at first all, then without those that differ, until none does. */
+/** Computes which nodes are equal. Starts with all pairs, and removes differing pairs until none is left. */
 function alike(nodes: readonly Node[]): boolean[][] {
   let pairs = nodes.map(() => nodes.map(() => true));
   for (;;) {
@@ -121,7 +124,7 @@ function isAlike(one: Node, other: Node, pairs: readonly (readonly boolean[])[])
   return (pairs[a][c] && pairs[b][d]) || (pairs[a][d] && pairs[b][c]);
 }
 
-same('values that contain themselves are equal if nothing tells them apart', () => {
+same('treats cyclic values as equal if their structures are indistinguishable', () => {
   let equal = 0;
   fc.assert(
     fc.property(graph, (nodes) => {
@@ -138,7 +141,9 @@ same('values that contain themselves are equal if nothing tells them apart', () 
   assert.ok(equal > 50, `equal=${equal}`);
 });
 
-/** `looks` counts how often the properties of an object are asked for. */
+/**
+ * Builds a value in which each level refers to the next one four times. `looks` counts Object.keys() calls.
+ */
 function levels(count: number, innermost: unknown, looks: { count: number }): unknown {
   let one = innermost;
   for (let i = 0; i < count; i++) {
@@ -152,7 +157,7 @@ function levels(count: number, innermost: unknown, looks: { count: number }): un
       ],
       {
         ownKeys(target) {
-          if (++looks.count > 10_000) throw new Error('it is looked at again and again');
+          if (++looks.count > 10_000) throw new Error('the object is visited too often');
           return Reflect.ownKeys(target);
         },
       },
@@ -161,7 +166,7 @@ function levels(count: number, innermost: unknown, looks: { count: number }): un
   return one;
 }
 
-same('a part is compared once, however often it occurs', () => {
+same('compares a shared object once, however often it occurs', () => {
   const looks = { count: 0 };
   assert.ok(isSame(levels(90, 1, looks), levels(90, 1, looks)));
   assert.not(isSame(levels(90, [1], looks), levels(90, [2], looks)));

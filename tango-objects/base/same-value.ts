@@ -1,27 +1,31 @@
-/** Equality of values that have been through the log, where identity means nothing. */
+/** Deep equality for values. Values are decoded from the log, so object identity is meaningless. */
 import { isDeepStrictEqual } from 'node:util';
 import { classOf } from '../../runtime/objects/values/value-class.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
 
-/** Positive and negative zero are the same, but not within an object. */
+/** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
 export function isSame(one: unknown, other: unknown): boolean {
   return sameAs(other)(one);
 }
 
-/** As isSame, for several values that are compared with the same one. */
+/** Returns a function that compares its argument with `other`. Faster than repeated isSame() calls. */
 export function sameAs(other: unknown): (one: unknown) => boolean {
   const repeated = repeatedIn(other);
   return (one) => {
     if (one === other) return true;
-    // It follows every way to a part: as many as there are parts, unless some occur again.
+    // isDeepStrictEqual visits an object once per path to it. That is linear only if no object occurs
+    // twice, and can be exponential otherwise.
     if (repeated.size === 0) return isDeepStrictEqual(one, other);
     return new Comparison(repeated).isSame(one, other);
   };
 }
 
-/** The value as the log returns it, whichever realm made it; undefined: it cannot be stored in the log. */
+/**
+ * Encodes and decodes a value, which gives a copy in this realm, exactly as the log would return it.
+ * Returns undefined if the value cannot be encoded.
+ */
 export function throughLog(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   try {
@@ -32,23 +36,25 @@ export function throughLog(value: unknown): unknown {
   }
 }
 
-/** Two parts that were compared, or are being compared. */
+/** The memoized comparison of two objects, finished or in progress. */
 interface Pair {
-  /** undefined: it has to be found out again. */
+  /** The result, or undefined if it has to be computed (again). */
   isSame: boolean | undefined;
-  /** Something was found because these two were taken to be the same. */
+  /** Whether another comparison has relied on this result, which may have been provisional. */
   isAssumed: boolean;
 }
 
-/** Does what util.isDeepStrictEqual does, and compares two parts only once, however often they occur. */
+/**
+ * Works like util.isDeepStrictEqual, but compares each pair of objects only once, however often it occurs.
+ */
 class Comparison {
   readonly #repeated: ReadonlySet<object>;
-  /** By the part of the other value, which is a repeated one. */
+  /** The memoized pairs, keyed first by the repeated object in `other` and then by the object in `one`. */
   readonly #known = new Map<object, Map<object, Pair>>();
-  /** In the order in which they were begun. */
+  /** The pairs in the order in which their comparisons started. */
   readonly #pairs: Pair[] = [];
 
-  /** `repeated`: the parts that occur in the other value more than once. */
+  /** @param repeated The objects that occur more than once in `other`. */
   constructor(repeated: ReadonlySet<object>) {
     this.#repeated = repeated;
   }
@@ -61,7 +67,8 @@ class Comparison {
       pair.isAssumed = true;
       return pair.isSame;
     }
-    // Two parts that contain themselves are the same if nothing in them tells them apart.
+    // To handle cycles, assume that the pair is equal while comparing its contents. If that turns out to be
+    // wrong, discard the results that were computed under the assumption.
     pair.isSame = true;
     pair.isAssumed = false;
     const next = this.#pairs.push(pair);
@@ -99,7 +106,7 @@ class Comparison {
   #hasSameProperties(one: object, other: object): boolean {
     const names = Object.keys(one);
     if (names.length !== Object.keys(other).length) return false;
-    // An array may end with elements that are missing.
+    // Sparse arrays can have the same keys but different lengths.
     if (Array.isArray(one) && one.length !== (other as unknown[]).length) return false;
     const [ones, others] = [one, other] as Record<string, unknown>[];
     return names.every(
@@ -107,7 +114,7 @@ class Comparison {
     );
   }
 
-  /** In any order. */
+  /** Compares the entries of two maps, ignoring their order. */
   #hasSameEntries(one: Entries, other: Entries): boolean {
     if (one.size !== other.size) return false;
     const left: (Entry | undefined)[] = [...other].filter(([key]) => isObject(key));
@@ -119,7 +126,7 @@ class Comparison {
       }
       const isIt = (entry: Entry | undefined): boolean =>
         entry !== undefined && this.isSame(key, entry[0]) && this.isSame(value, entry[1]);
-      // Usually they are in the same order.
+      // Try the same position first, because the order usually matches.
       const at = isIt(left[next]) ? next : left.findIndex(isIt);
       if (at < 0) return false;
       left[at] = undefined;

@@ -1,9 +1,12 @@
-/** How the built-in objects lay out their states: a slice for each head, then slices of elements. */
+/**
+ * The checkpoint layout of the built-in objects. A checkpoint is a sequence of slices: first one slice for
+ * each header value (a "head"), then slices that each hold an array of elements.
+ */
 import { checkStoredArray } from '../../common/unknown-format.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { slicesOf } from '../../runtime/objects/base/sliced-object.ts';
 
-/** `elements` must not change until the slices have been read. */
+/** Lays out a state as slices. `elements` is read lazily and must not change until all slices are read. */
 export function frozenState(heads: readonly unknown[], elements: Iterable<unknown>): FrozenState {
   function* slices(): Iterable<unknown> {
     yield* heads;
@@ -12,7 +15,7 @@ export function frozenState(heads: readonly unknown[], elements: Iterable<unknow
   return { slices: slices() };
 }
 
-/** Reads the slices of frozenState(): `take` gets each element, and then `end` gets the heads. */
+/** Reads the slices that frozenState() wrote. Calls `take` for each element, then `end` with the heads. */
 export function restoringState<Element, Heads extends unknown[]>(
   type: string,
   headCount: Heads['length'],
@@ -30,7 +33,7 @@ export function restoringState<Element, Heads extends unknown[]>(
   };
 }
 
-/** Like Array.map, but one element at a time. */
+/** A lazy Array.prototype.map for iterables. */
 export function* mapped<T, U>(all: Iterable<T>, convert: (one: T) => U): Iterable<U> {
   for (const one of all) yield convert(one);
 }

@@ -1,4 +1,4 @@
-/** Values cannot be changed by accident, neither where they are read nor where they were passed. */
+/** Tests that modifying a value that was read from an object, or passed to it, never changes the object. */
 import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,7 +9,7 @@ import { keep, ownCopyOf, shown } from './stored-value.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
-const values = suite('kept-value');
+const values = suite('stored value');
 
 values.after.each(() => logs.close());
 
@@ -20,7 +20,7 @@ interface Week {
 
 const week = (): Week => ({ days: [3, 9, 5] });
 
-values('what can be frozen is shared, and all of it frozen', () => {
+values('deeply freezes and shares a value that can be frozen', () => {
   const value = { a: [{ b: 1 }], c: null };
   const kept = keep(value);
   assert.is(shown(kept), value);
@@ -30,7 +30,7 @@ values('what can be frozen is shared, and all of it frozen', () => {
   assert.equal([own.a[0].b, value.a[0].b], [2, 1]);
 });
 
-values('what cannot be frozen is copied, with cycles and what is shared', () => {
+values('copies a value that cannot be frozen, preserving cycles and shared references', () => {
   const list = [1];
   const value: Record<string, unknown> = {
     list,
@@ -60,7 +60,7 @@ values('what cannot be frozen is copied, with cycles and what is shared', () => 
 
 const INDEXED = { indexes: { all: () => 1 } };
 
-/** Every way to read a value of each object. */
+/** Returns a function for every way to read a value from each object, both live and in a snapshot. */
 async function readersOf(tango: Tango, at = tango.log.tailSync()): Promise<(() => Week)[]> {
   const readers: (() => Week)[] = [];
   for (const from of [tango, await tango.at(at)]) {
@@ -115,12 +115,12 @@ async function setAll(tango: Tango): Promise<void> {
     (await tango.register('register')).set(passed),
     (await tango.namespace('namespace')).create('/week', passed),
   ];
-  // Before anything of it is in the log.
+  // Modify the value before any of the changes is in the log.
   passed.days.push(0);
   await Promise.all(changes);
 }
 
-values('a value that was read is not changed, and the mistake fails at its own line', async () => {
+values('throws a TypeError where a value that was read is modified', async () => {
   const tango = await logs.open();
   await setAll(tango);
   for (const read of await readersOf(tango)) {
@@ -139,7 +139,7 @@ values('a value that was read is not changed, and the mistake fails at its own l
   }
 });
 
-values("keys that are read are the view's no more", async () => {
+values('does not change a stored key when a key that was read is modified', async () => {
   const tango = await logs.open();
   const map = await tango.map<unknown, number>('map');
   const sorted = await tango.sortedMap<unknown, number>('sorted', { indexes: { all: () => 1 } });
@@ -156,7 +156,7 @@ values("keys that are read are the view's no more", async () => {
   }
 });
 
-values("what was taken out, and what update() passes, is the caller's", async () => {
+values('lets the caller modify removed values and the value that update() passes', async () => {
   const tango = await logs.open();
   const queue = await tango.queue<Week>('queue');
   const list = await tango.list<Week>('list');
@@ -185,34 +185,37 @@ values("what was taken out, and what update() passes, is the caller's", async ()
   assert.equal(map.get('week'), { days: [3, 9, 5, 1, 1] });
 });
 
-values('a body that runs again sees what is there, whatever it did to what it had', async () => {
-  const tango = await logs.open();
-  const other = await logs.attach(tango);
-  const map = await tango.map<string, Map<string, number>>('map');
-  const fee = await tango.register<number>('fee');
-  const otherFee = await other.register<number>('fee');
-  await map.set('accounts', new Map([['alice', 100]]));
-  let runs = 0;
-  const seen: unknown[] = [];
-  const mine = new Map([['bob', 1]]);
-  tango.transactSync(() => {
-    fee.get();
-    const accounts = map.get('accounts') as Map<string, number>;
-    seen.push(accounts.get('alice'));
-    accounts.set('alice', 0);
-    seen.push(map.get('accounts')?.get('alice'));
-    map.setSync('mine', mine);
-    mine.set('bob', 2);
-    seen.push(map.get('mine')?.get('bob'));
-    mine.set('bob', 1);
-    if (++runs === 1) otherFee.setSync(1);
-  });
-  assert.is(runs, 2);
-  assert.equal(seen, [100, 100, 1, 100, 100, 1]);
-  assert.equal(map.get('accounts'), new Map([['alice', 100]]));
-});
+values(
+  'gives a retried transaction the stored values, even if it modified its copies',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const map = await tango.map<string, Map<string, number>>('map');
+    const fee = await tango.register<number>('fee');
+    const otherFee = await other.register<number>('fee');
+    await map.set('accounts', new Map([['alice', 100]]));
+    let runs = 0;
+    const seen: unknown[] = [];
+    const mine = new Map([['bob', 1]]);
+    tango.transactSync(() => {
+      fee.get();
+      const accounts = map.get('accounts') as Map<string, number>;
+      seen.push(accounts.get('alice'));
+      accounts.set('alice', 0);
+      seen.push(map.get('accounts')?.get('alice'));
+      map.setSync('mine', mine);
+      mine.set('bob', 2);
+      seen.push(map.get('mine')?.get('bob'));
+      mine.set('bob', 1);
+      if (++runs === 1) otherFee.setSync(1);
+    });
+    assert.is(runs, 2);
+    assert.equal(seen, [100, 100, 1, 100, 100, 1]);
+    assert.equal(map.get('accounts'), new Map([['alice', 100]]));
+  },
+);
 
-values('feeds and watches give to each what is its own', async () => {
+values('isolates the consumers of feeds and watches from each other', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, Week>('map');
   const namespace = await tango.namespace('namespace');
@@ -262,7 +265,7 @@ class Journal extends TangoObject<Week> {
   }
 }
 
-values("an application's own object may keep and change what it is given", async () => {
+values('lets a custom object retain and modify its operations and restored state', async () => {
   const tango = await logs.open();
   const journal = await tango.object(Journal, 'journal');
   await journal.add(week());
@@ -304,18 +307,15 @@ class Chain extends TangoObject<string> {
   }
 }
 
-values(
-  "what an application's own object has in two places is one after a checkpoint, too",
-  async () => {
-    const tango = await logs.open();
-    const chain = await tango.object(Chain, 'chain');
-    for (const name of ['a', 'b', 'c']) await chain.add(name);
-    await tango.forget(await tango.checkpoint());
-    assert.ok((await (await logs.attach(tango)).object(Chain, 'chain')).isWhole);
-  },
-);
+values('preserves shared references in a custom object across a checkpoint', async () => {
+  const tango = await logs.open();
+  const chain = await tango.object(Chain, 'chain');
+  for (const name of ['a', 'b', 'c']) await chain.add(name);
+  await tango.forget(await tango.checkpoint());
+  assert.ok((await (await logs.attach(tango)).object(Chain, 'chain')).isWhole);
+});
 
-values('forEach() passes what `this` is', async () => {
+values('passes thisArg to the callback of forEach()', async () => {
   const tango = await logs.open();
   const own = { calls: 0 };
   const count = function (this: unknown): void {
@@ -336,7 +336,7 @@ values('forEach() passes what `this` is', async () => {
   assert.is(own.calls, 5);
 });
 
-values('what another realm has made is found, as a key and as a value', async () => {
+values('finds keys and values that were created in another realm', async () => {
   const tango = await logs.open();
   const foreign = (text: string): never => runInNewContext(`(${text})`) as never;
   const sorted = await tango.sortedMap<unknown, number>('sorted');

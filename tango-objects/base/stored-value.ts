@@ -1,11 +1,12 @@
 /**
- * The application's values as views keep them, safe from accidental changes. A value is frozen, with every
- * object in it. If something in it cannot be frozen, readers get copies.
+ * Protects the values in a view from accidental modification by the application. A value is deeply frozen
+ * and shared with readers. If part of it cannot be frozen (a Date, a Map, bytes, a cycle), it is wrapped
+ * instead, and each reader gets a copy.
  */
 import { types } from 'node:util';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 
-/** What keep() has made of a value of this type. */
+/** A value as a view stores it: deeply frozen, or wrapped in Held if it cannot be frozen. */
 export type Kept<T> = T | Held<T>;
 
 class Held<T> {
@@ -16,33 +17,44 @@ class Held<T> {
   }
 }
 
-/** Call once, BEFORE a value enters the view. It must be the view's own, as one just decoded is. */
+/**
+ * Freezes or wraps a value. Call it once, BEFORE the value enters the view. Nothing else may refer to the
+ * value, which is true of a freshly decoded value.
+ */
 export function keep<T>(value: T): Kept<T> {
   if (!isObject(value)) return value;
   return tryFreeze(value, []) ? value : new Held(value);
 }
 
-/** What a reader of the view gets: the frozen value, or a copy of the reader's own. */
+/** Returns what a reader receives: the frozen value itself, or a copy of a wrapped value. */
 export function shown<T>(kept: Kept<T>): T {
   return kept instanceof Held ? copyOf(kept.content) : kept;
 }
 
-/** What the view itself compares and encodes. */
+/** Unwraps a stored value without copying it. For the view's own use, such as comparing and encoding. */
 export function contentOf<T>(kept: Kept<T>): T {
   return kept instanceof Held ? kept.content : kept;
 }
 
-/** A copy to be changed, for code that took the value out of the view or is about to replace it. */
+/** Returns a mutable deep copy, for a caller that has removed the value or is about to replace it. */
 export function ownCopyOf<T>(kept: Kept<T>): T {
   return copyOf(contentOf(kept));
 }
 
-/** As shown(keep(value)), for what the view needs unwrapped, above all keys. Frozen when it is first read. */
+/**
+ * Prepares a value for a reader when the view stores it unwrapped, as it does with keys. The value is
+ * frozen on its first read, or copied if it cannot be frozen.
+ */
 export function guarded<T>(value: T): T {
   return isObject(value) ? shown(keep(value)) : value;
 }
 
-/** A frozen value has only frozen ones in it; a cycle is never frozen. `above`: the objects around it. */
+/**
+ * Deeply freezes a value and returns true, or returns false if it has a cycle or a non-plain object.
+ * Children are frozen first, so a frozen object contains only frozen objects.
+ *
+ * @param above The ancestors of `value`, for detecting cycles.
+ */
 function tryFreeze(value: object, above: object[]): boolean {
   if (Object.isFrozen(value)) return true;
   if (!isPlain(value) || above.includes(value)) return false;
@@ -59,9 +71,9 @@ function copyOf<T>(value: T): T {
   return isObject(value) ? (copied(value, new Copies()) as T) : value;
 }
 
-/** Keeps track of copies, so that what is shared, or contains itself, does so in the copy, too. */
+/** Maps originals to their copies, so that a deep copy preserves shared references and cycles. */
 class Copies {
-  /** The first ones, each copy after its original: among few, a search finds one faster than a map does. */
+  /** The first few pairs, as original, copy, original, copy … A short linear search is faster than a Map. */
   readonly #first: object[] = [];
   #others: Map<object, object> | undefined;
 
@@ -101,11 +113,11 @@ function copied(value: object, copies: Copies): object {
   return copy;
 }
 
-/** A copy of the value; of a map or a set, an empty one. */
+/** Returns an empty Map or Set for a Map or Set, and a full copy of any other non-plain object. */
 function emptyCopyOf(value: object): object {
   if (value instanceof Map) return new Map();
   if (value instanceof Set) return new Set();
-  // Not by its own slice(): that of a Buffer copies nothing.
+  // Avoid value.slice(), because Buffer's slice() does not copy.
   if (types.isTypedArray(value)) return Uint8Array.prototype.slice.call(value);
   return decodeValue(encodeValue(value, 'a value')) as object;
 }

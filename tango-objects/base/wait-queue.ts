@@ -1,4 +1,4 @@
-/** Callers in this thread that wait for one of a few places, first come, first served. */
+/** A first-come, first-served queue of callers in this thread that wait for a limited number of slots. */
 
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
@@ -12,7 +12,7 @@ interface Waiter {
 /** A counting semaphore. stand() acquires a slot and leave() releases it. */
 export class WaitingLine {
   readonly #waiting = new Line<Waiter>();
-  /** How many callers have a place. */
+  /** The number of slots in use. */
   taken = 0;
   readonly #places: number;
 
@@ -20,14 +20,16 @@ export class WaitingLine {
     this.#places = places;
   }
 
-  /** How many callers wait. */
+  /** The number of waiting callers. */
   get length(): number {
     return this.#waiting.length;
   }
 
   /**
-   * Resolves when the caller has a place, which lasts until leave(). Rejects with ERR_ABORTED, and the caller
-   * has left the line then. `isBack`: the caller had the previous turn, and is the next.
+   * Resolves when the caller has a slot, which it holds until leave(). If `signal` is aborted, removes the
+   * caller from the queue and rejects with ERR_ABORTED.
+   *
+   * @param isBack True for a caller that is retrying. It goes to the front of the queue.
    */
   stand(signal: AbortSignal | undefined, isBack = false): Promise<void> {
     if (this.taken < this.#places) {
@@ -39,21 +41,21 @@ export class WaitingLine {
       const waiter = { come, refuse };
       const place = isBack ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
       forget = whenAborted(signal, () => {
-        // Otherwise the caller got a place in this turn of the event loop, and looks at the signal itself.
+        // If the caller is no longer queued, it has just been given a slot and checks the signal itself.
         if (this.#waiting.delete(place)) refuse(abortedError(signal as AbortSignal));
       });
     });
     return turn.finally(forget);
   }
 
-  /** The place goes to the caller that has waited longest. */
+  /** Releases a slot, and hands it to the first waiting caller. */
   leave(): void {
     const next = this.#waiting.take();
     if (next === undefined) this.taken--;
     else next.come();
   }
 
-  /** Rejects every caller that waits. */
+  /** Rejects all waiting callers with `error`. */
   refuseAll(error: unknown): void {
     for (const { refuse } of this.#waiting.takeAll()) refuse(error);
   }

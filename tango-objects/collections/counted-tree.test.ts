@@ -6,7 +6,7 @@ import { CountedTree } from './counted-tree.ts';
 
 const counted = suite('counted tree');
 
-/** What is done, and where: a fraction of the length. */
+/** An operation, and its position as a fraction of the length. */
 type Step = readonly ['push' | 'insert' | 'delete' | 'drain' | 'set' | 'fork' | 'back', number];
 
 const kinds = ['push', 'push', 'insert', 'insert', 'delete', 'delete', 'set'] as const;
@@ -40,7 +40,7 @@ class Both {
       tree.insert(index, element);
       plain.splice(index, 0, element);
     } else if (what === 'drain') {
-      // A run of deletions, so that nodes go together and go.
+      // Delete a run of elements, so that nodes are merged and removed.
       for (let i = plain.length - inside; i > 0; i--) {
         assert.is(tree.delete(inside), plain.splice(inside, 1)[0]);
       }
@@ -63,7 +63,7 @@ class Both {
   }
 }
 
-counted('is as an array in which the same was done, and a fork leaves the other alone', () => {
+counted('matches an array under random operations, and a fork does not affect the original', () => {
   fc.assert(
     fc.property(fc.nat(60), fc.constantFrom(4, 5, 8), fc.array(step), (length, width, steps) => {
       const elements = Array.from({ length }, (_, i) => i);
@@ -86,7 +86,7 @@ counted('is as an array in which the same was done, and a fork leaves the other 
   );
 });
 
-counted('holds many elements, and inserts and deletes in their midst', () => {
+counted('inserts and deletes in the middle of many elements', () => {
   const count = 20_000;
   const tree = new CountedTree(Array.from({ length: count }, (_, i) => i));
   for (let i = 0; i < count; i++) tree.insert(2 * i, -i);
@@ -99,7 +99,7 @@ counted('holds many elements, and inserts and deletes in their midst', () => {
   assert.equal(tree.slice(), [7]);
 });
 
-counted('forks of forks keep nothing of what was replaced', () => {
+counted('does not retain replaced elements across repeated forks', () => {
   const count = 100_000;
   let tree = new CountedTree(Array.from({ length: count }, (_, i) => ({ number: i })));
   const before = heapBytes();

@@ -1,6 +1,6 @@
 /**
- * A list as a B+ tree by index (a counted tree): reading, setting, inserting and deleting one element are
- * O(log n). A fork shares all nodes and copies those that it changes.
+ * A list stored as a counted B+ tree, in which each branch knows how many elements it contains. Reading,
+ * setting, inserting and deleting by index are O(log n). A fork shares all nodes and copies them on write.
  */
 
 const WIDTH = 64;
@@ -8,7 +8,10 @@ const WIDTH = 64;
 type Node<T> = Leaf<T> | Branch<T>;
 
 class Leaf<T> {
-  /** The tree that may change the node in place: a token, which keeps no nodes in memory. */
+  /**
+   * Identifies the tree that may modify the node in place. A token is used, because a reference to the tree
+   * would keep its old nodes alive.
+   */
   readonly owner: object;
   readonly items: T[];
 
@@ -25,7 +28,7 @@ class Leaf<T> {
 class Branch<T> {
   readonly owner: object;
   readonly items: Node<T>[];
-  /** How many elements are below it. */
+  /** The number of elements in this subtree. */
   size: number;
 
   constructor(owner: object, items: Node<T>[]) {
@@ -40,14 +43,14 @@ export class CountedTree<T> {
   readonly #owner = {};
   #root: Node<T>;
 
-  /** `width`: the most items that a node has. */
+  /** @param width The maximum number of items in a node. */
   constructor(elements: Iterable<T> = [], width = WIDTH) {
     this.#width = width;
     this.#root = new Leaf<T>(this.#owner, []);
     for (const element of elements) this.push(element);
   }
 
-  /** A tree with the same elements, in O(1). This one must not be changed while the fork is in use. */
+  /** Returns a copy-on-write copy in O(1). The original must not be modified while the fork is in use. */
   fork(): CountedTree<T> {
     const fork = new CountedTree<T>([], this.#width);
     fork.#root = this.#root;
@@ -58,7 +61,7 @@ export class CountedTree<T> {
     return this.#root.size;
   }
 
-  /** `index` is in [0, length), as in set() and delete(). */
+  /** Returns an element. As in set() and delete(), `index` must be in [0, length). */
   at(index: number): T {
     let node = this.#root;
     let rest = index;
@@ -82,20 +85,20 @@ export class CountedTree<T> {
     node.items[rest] = element;
   }
 
-  /** Returns the new length. */
+  /** Appends an element and returns the new length. */
   push(element: T): number {
     this.insert(this.length, element);
     return this.length;
   }
 
-  /** `index` is in [0, length]. */
+  /** Inserts an element. `index` must be in [0, length]. */
   insert(index: number, element: T): void {
     this.#root = this.#own(this.#root);
     const right = this.#insert(this.#root, index, element);
     if (right !== undefined) this.#root = new Branch(this.#owner, [this.#root, right]);
   }
 
-  /** Returns the element. */
+  /** Removes an element and returns it. */
   delete(index: number): T {
     this.#root = this.#own(this.#root);
     const element = this.#delete(this.#root, index);
@@ -105,21 +108,24 @@ export class CountedTree<T> {
     return element;
   }
 
-  /** All elements in order. The tree must not change meanwhile. */
+  /** Yields all elements in order. The tree must not change during the iteration. */
   *values(): Iterable<T> {
     for (let from = 0; from < this.length; from += this.#width) {
       yield* this.slice(from, Math.min(from + this.#width, this.length));
     }
   }
 
-  /** The elements of [from, to), within [0, length]. O(log n + their number). */
+  /** Returns the m elements in [from, to) in O(log n + m). Both bounds must be in [0, length]. */
   slice(from = 0, to = this.length): T[] {
     const found: T[] = [];
     collect(this.#root, from, to, found);
     return found;
   }
 
-  /** Inserts below `node`, which is owned. Returns the node that has to follow it, if it was split. */
+  /**
+   * Inserts into the subtree of `node`, which this tree must own. Returns the new right sibling after a
+   * split.
+   */
   #insert(node: Node<T>, index: number, element: T): Node<T> | undefined {
     if (node instanceof Leaf) {
       const isLast = index === node.items.length;
@@ -142,7 +148,9 @@ export class CountedTree<T> {
     return branch;
   }
 
-  /** If the list grows at its end, its nodes stay full. */
+  /**
+   * Splits an overfull node's items in half. After an append it splits at the end, so that nodes stay full.
+   */
   #splitOff<I>(items: I[], isAtEnd: boolean): I[] {
     return items.splice(isAtEnd ? this.#width : this.#width >> 1);
   }
@@ -158,7 +166,7 @@ export class CountedTree<T> {
     return element;
   }
 
-  /** Merges a node that has become small with a neighbour, if both fit in one node. */
+  /** Removes an empty child, or merges a small child with a sibling if both fit in one node. */
   #mend(branch: Branch<T>, slot: number): void {
     const { items } = branch;
     if (items[slot].size === 0) {

@@ -1,28 +1,32 @@
 /**
- * Numbered entries in chunks that are copied on write. A cursor keeps the chunks as they were, and nothing
- * keeps the cursor: an abandoned one costs a copy of each chunk that is changed afterwards, once.
+ * The entries of a HashTable, addressed by number and stored in copy-on-write chunks. A cursor refers to
+ * the chunks as they were when it was created. Cursors are not tracked and need not be closed: an abandoned
+ * cursor only causes one copy of each chunk that is modified later.
  */
 import { type Cursor, dueInRow, NEVER } from '../map/versioned-entries.ts';
 
 const CHUNK_BITS = 9;
 const CHUNK = 2 ** CHUNK_BITS;
 const IN_CHUNK = CHUNK - 1;
-/** How many words an entry has in its chunk: key, value, version. */
+/** The number of array slots per entry in a chunk: key, value and version. */
 const WORDS = 3;
-/** The key where an entry was. */
+/** The key that marks a deleted entry. */
 export const HOLE: unknown = Symbol('hole');
 
 export class EntryChunks<K, V> {
   #items: unknown[][] = [];
-  /** Apart from the items, so that a deadline takes 8 bytes; undefined: the chunk never had one. */
+  /** Stored separately so that a deadline is an unboxed 8-byte double. Undefined if a chunk never had one. */
   #deadlines: (number[] | undefined)[] = [];
-  /** For each chunk, a time before which nothing in it is due. */
+  /** For each chunk, a lower bound for its deadlines. */
   readonly #earliest: number[] = [];
-  /** For each chunk, a time from which on all of it is due: a cursor passes it at once. */
+  /** For each chunk, an upper bound for its deadlines. After that time, a cursor skips the whole chunk. */
   #latest: number[] = [];
-  /** For each chunk, how many entries it has: a sweep leaves too many holes to pass one by one. */
+  /** The number of live entries in each chunk, for skipping the empty chunks that a sweep leaves behind. */
   #sizes: number[] = [];
-  /** How many cursors were made: so far, when the lists of chunks were copied, and when each chunk was. */
+  /**
+   * Copy-on-write generations. #cursors counts the cursors created. #listsCopied and #copied hold its value
+   * when the lists of chunks, and each chunk, were last copied. An older value means "shared".
+   */
   #cursors = 0;
   #listsCopied = 0;
   readonly #copied: number[] = [];
@@ -48,7 +52,7 @@ export class EntryChunks<K, V> {
     return deadlines === undefined ? NEVER : deadlines[entry & IN_CHUNK];
   }
 
-  /** The first entry of [from, end) that is no hole, or else `end`. */
+  /** Returns the first entry in [from, end) that is not a hole, or `end` if there is none. */
   firstFrom(from: number, end: number): number {
     for (let entry = from; entry < end; entry++) {
       if (this.#sizes[entry >> CHUNK_BITS] === 0) entry |= IN_CHUNK;
@@ -57,7 +61,9 @@ export class EntryChunks<K, V> {
     return end;
   }
 
-  /** Makes an entry in a hole, or right behind the last one. */
+  /**
+   * Writes an entry, including its key. `entry` may also be a hole or the slot right after the last entry.
+   */
   put(entry: number, key: K, value: V, version: number, deadline: number): void {
     const chunk = entry >> CHUNK_BITS;
     if (this.#copied[chunk] !== this.#cursors) this.#copy(chunk);
@@ -68,7 +74,7 @@ export class EntryChunks<K, V> {
     else if (at === items.length || items[at] === HOLE) this.#sizes[chunk]++;
     items[at] = key;
     this.change(entry, value, version, deadline);
-    // An array that has grown has room to spare, and its copy has none.
+    // Copy a chunk that has just become full, to drop the spare capacity that the array gained as it grew.
     if (fills) this.#items[chunk] = items.slice();
   }
 
@@ -86,12 +92,12 @@ export class EntryChunks<K, V> {
     if (deadline < this.#earliest[chunk]) this.#earliest[chunk] = deadline;
   }
 
-  /** Leaves a hole. */
+  /** Replaces an entry with a hole. */
   erase(entry: number): void {
     this.put(entry, HOLE as K, undefined as V, 0, NEVER);
   }
 
-  /** Releases the chunks above `end`, from where on there are only holes. */
+  /** Frees the chunks beyond `end`. There must be only holes from `end` on. */
   truncate(end: number): void {
     this.#copyLists();
     const chunks = (end + IN_CHUNK) >> CHUNK_BITS;
@@ -101,7 +107,7 @@ export class EntryChunks<K, V> {
     this.#sizes.length = chunks;
   }
 
-  /** Up to `max` keys that are due at `now`. */
+  /** Returns up to `max` keys that are due at `now`, and corrects #earliest for the chunks that it scans. */
   due(now: number, max: number): K[] {
     const keys: K[] = [];
     for (let chunk = 0; chunk < this.#earliest.length && keys.length < max; chunk++) {
@@ -117,7 +123,7 @@ export class EntryChunks<K, V> {
     return keys;
   }
 
-  /** Over the entries of [start, end) as they are now. */
+  /** Returns a cursor over a snapshot of the entries in [start, end). */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
     this.#cursors++;
     return new ChunkCursor(
@@ -131,7 +137,7 @@ export class EntryChunks<K, V> {
     );
   }
 
-  /** Makes a chunk that no cursor has: a copy, or a new one at the end. */
+  /** Makes a chunk writable by copying it, or by creating it if it is new, so that no cursor shares it. */
   #copy(chunk: number): void {
     this.#copyLists();
     this.#items[chunk] = this.#items[chunk]?.slice() ?? [];
@@ -161,7 +167,7 @@ class ChunkCursor<K, T, V> implements Cursor<T, V> {
   readonly #end: number;
   readonly #keyOf: (key: K) => T;
   #next: number;
-  /** Where the entry is. */
+  /** The chunk and the offset of the current entry. */
   #chunk: readonly unknown[] = [];
   #at = 0;
 

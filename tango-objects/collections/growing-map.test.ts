@@ -25,7 +25,7 @@ const KEYS: readonly ((number: number) => unknown)[] = [
   (number) => [undefined, null, true, false, Number.NaN, 0, -0, '', 'a', 'ab'][number % 10],
 ];
 
-growing('is as a Map at every size, order included', () => {
+growing('matches a Map at every size, including the order', () => {
   fc.assert(
     fc.property(steps, fc.constantFrom(...KEYS), fc.nat(40), (done, keyOf, mapMax) => {
       const plain = new Map<unknown, number | undefined>();
@@ -47,7 +47,7 @@ growing('is as a Map at every size, order included', () => {
   );
 });
 
-growing('holds what is more than one Map, and is one again when most is gone', () => {
+growing('grows beyond one Map, and shrinks back when most entries are deleted', () => {
   const count = IS_LONG ? 300_000 : 30_000;
   const map = IS_LONG ? new GrowingMap<string, number>() : new GrowingMap<string, number>(19_000);
   const plain = new Map<string, number>();
@@ -67,7 +67,7 @@ growing('holds what is more than one Map, and is one again when most is gone', (
   same();
 });
 
-growing('keeps nothing of what has come and gone', () => {
+growing('does not retain deleted entries', () => {
   const before = heapBytes();
   const map = new GrowingMap<string, unknown>();
   for (let i = 0; i < 300_000; i++) {

@@ -1,20 +1,21 @@
-/** A Map of any size, for indexes. Unlike a KeyedMap it has no trials or cursors, and is small when empty. */
+/**
+ * A map of any size, for indexes. Unlike KeyedMap, it has no rollback or cursors, and is small when empty.
+ */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** With this many times fewer entries, they are all in the Map again. */
+/** Once the size falls below mapMax divided by this factor, all entries move back into the Map. */
 const SHRUNK = 8;
 
 /**
- * A map that can grow without pauses: a Map of a million entries takes 80 ms to double. Up to `mapMax`
- * entries it is a Map, which is the fastest to read; later ones are in a table.
+ * A map that grows without pauses. (A native Map of a million entries takes 80 ms to double.) The first
+ * `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a HashTable.
  *
- * Keys are primitives. Iteration is in the order in which keys were first set; the map must not be changed
- * meanwhile.
+ * Keys must be primitives. Iteration is in insertion order, and the map must not change during it.
  */
 export class GrowingMap<K, V> implements Iterable<[K, V]> {
   readonly #mapMax: number;
   readonly #map = new Map<K, V>();
-  /** The entries that were set after all those in the map. undefined: there are none. */
+  /** The entries that were added after the Map filled up, or undefined if there are none. */
   #table: HashTable<K, V> | undefined;
 
   constructor(mapMax = MAP_MAX) {

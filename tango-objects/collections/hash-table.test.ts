@@ -8,7 +8,7 @@ import { HashTable, shardOf } from './hash-table.ts';
 const tables = suite('hash table');
 const KEYS_EVER = IS_LONG ? 2_000_000 : 200_000;
 
-/** Of `spread` keys, as many as `changes` are set or deleted: with `deletes` of ten, deleted. */
+/** A phase makes `changes` random changes to `spread` keys. Of every ten changes, `deletes` are deletions. */
 interface Phase {
   readonly changes: number;
   readonly spread: number;
@@ -32,7 +32,7 @@ const KEYS: readonly ((number: number) => unknown)[] = [
   (number) => [Number.NaN, -0, undefined, null, true, '', 'NaN', '0', 'true'][number] ?? number,
 ];
 
-tables('spread keys of every usual kind, so that no part of them has to grow for long', () => {
+tables('spreads common kinds of keys over the shards', () => {
   const usual: Readonly<Record<string, (i: number) => unknown>> = {
     numbers: (i) => i,
     fractions: (i) => i / 7,
@@ -47,12 +47,12 @@ tables('spread keys of every usual kind, so that no part of them has to grow for
       const shard = shardOf(keyOf(i));
       sizes.set(shard, (sizes.get(shard) ?? 0) + 1);
     }
-    // Evenly, each would have 391.
+    // With an even distribution, each shard would have 391 keys.
     assert.ok(Math.max(...sizes.values()) < 4000, `${name}: ${Math.max(...sizes.values())}`);
   }
 });
 
-tables('are as Maps, order included, whatever is set and deleted', () => {
+tables('matches a Map under random changes, including the order', () => {
   fc.assert(
     fc.property(phases, fc.constantFrom(...KEYS), fc.nat(), (all, keyOf, seed) => {
       const plain = new Map<unknown, number | undefined>();
@@ -94,7 +94,7 @@ tables('are as Maps, order included, whatever is set and deleted', () => {
   );
 });
 
-tables('hold a few that stay among many that come and go, in the room of a few', () => {
+tables('stays compact when a few keys remain among many that are deleted', () => {
   const table = new HashTable<number, number>();
   for (let key = 0; key < KEYS_EVER; key++) {
     table.set(key, key, 0);
@@ -105,24 +105,27 @@ tables('hold a few that stay among many that come and go, in the room of a few',
   assert.ok(table.entriesAndHoles <= 3 * 4096, `${table.entriesAndHoles} entries and holes`);
 });
 
-tables('pass long runs of holes, but no entry that a cursor has or a trial brings back', () => {
-  const table = new HashTable<number, number>();
-  const keys = () => allOf(table.cursor(Number), ({ key }) => key);
-  const all = [...Array(3000).keys()];
-  for (const key of all) table.set(key, key, 0);
-  const before = keys();
-  const left = [1023, 2048];
-  const undo: (() => void)[] = [];
-  table.undo = undo;
-  for (const key of all) if (!left.includes(key)) table.delete(key);
-  assert.equal([[...keys()], [...before]], [left, all]);
-  for (const step of undo.reverse()) step();
-  table.undo = undefined;
-  for (const key of all) if (key % 512 !== 7) table.delete(key);
-  assert.equal(
-    [...keys()],
-    all.filter((key) => key % 512 === 7),
-  );
-});
+tables(
+  'skips long runs of holes, but not entries that a cursor sees or a rollback restores',
+  () => {
+    const table = new HashTable<number, number>();
+    const keys = () => allOf(table.cursor(Number), ({ key }) => key);
+    const all = [...Array(3000).keys()];
+    for (const key of all) table.set(key, key, 0);
+    const before = keys();
+    const left = [1023, 2048];
+    const undo: (() => void)[] = [];
+    table.undo = undo;
+    for (const key of all) if (!left.includes(key)) table.delete(key);
+    assert.equal([[...keys()], [...before]], [left, all]);
+    for (const step of undo.reverse()) step();
+    table.undo = undefined;
+    for (const key of all) if (key % 512 !== 7) table.delete(key);
+    assert.equal(
+      [...keys()],
+      all.filter((key) => key % 512 === 7),
+    );
+  },
+);
 
 tables.run();

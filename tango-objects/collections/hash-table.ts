@@ -1,49 +1,53 @@
-/** A hash table of any size that never stops its thread to grow. */
+/** An insertion-ordered hash table that grows without long pauses. */
 
 import { type Cursor, NEVER } from '../map/versioned-entries.ts';
 import { EntryChunks, HOLE } from './entry-chunks.ts';
 
-/** A Map would have to grow at 2^18 entries, which takes ten milliseconds. */
+/** The most keys in one native Map. A larger Map would have to grow to 2^18 slots, which takes 10 ms. */
 export const MAP_MAX = 190_000;
 /**
- * Instead, once a key comes with a deadline. Such keys come and go, so the first two Maps are rebuilt again
- * and again, in one pause. And the memory of the second one pays for a million deadlines.
+ * Replaces MAP_MAX once a key is added with a deadline. Expiring keys come and go, which makes V8 rehash
+ * #first and #firstValues repeatedly, in a single pause. A small #firstValues also saves about as much
+ * memory as a million deadlines need.
  */
 const EXPIRING_MAP_MAX = 16_000;
-/** A Map of a million keys takes 80 ms to double; one of so many that share them, less than a millisecond. */
+/** A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms. */
 const SHARDS = 256;
-/** So few holes are not worth a pass. */
+/** Compaction does not start until there are more holes than this. */
 const HOLES_MAX = 64;
-/** How many entries are looked at with each change while the table is compacted. */
+/** The number of entries that each insertion or deletion processes while compaction is in progress. */
 const COMPACTED_AT_ONCE = 4;
 
 /**
- * Keys are primitives, equal as in a Map, and in the order in which they were first set.
+ * Keys are primitives, compared as in a Map, and iterate in insertion order.
  *
- *   first, shards   key ─▶ number of its entry
- *   entries         key · value · version · deadline, in order; with holes, of which there are never more
- *                   than entries for long
+ *   first, shards   key ─▶ entry number
+ *   entries         key · value · version · deadline, in insertion order
+ *
+ * Deleting an entry leaves a hole. Incremental compaction starts when holes outnumber entries.
  */
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
-  /** While there is this list, each change adds the step that takes it back, and no entry moves. */
+  /** While this list is set, each change appends its undo step, and compaction is paused. */
   undo: (() => void)[] | undefined;
   #firstMax: number;
   readonly #first = new Map<K, number>();
-  /** The values of those keys once more: a read by number misses the cache twice. */
+  /**
+   * A second copy of the values of #first. Reading through the entry number would miss the CPU cache twice.
+   */
   readonly #firstValues = new Map<K, V>();
-  /** undefined: all keys are in the first Map. */
+  /** The keys that did not fit in #first, or undefined if all keys are in #first. */
   #shards: Map<K, number>[] | undefined;
   readonly #entries = new EntryChunks<K, V>();
-  /** Below this there are only holes. */
+  /** All entries below this number are holes. */
   #start = 0;
-  /** How many entries and holes there are. */
+  /** The number of entries, including holes. */
   #end = 0;
   #size = 0;
-  /** While the table is compacted: what was below `#from` is now below `#to`. undefined: it is not. */
+  /** Compaction progress: the entries below #from have moved below #to. Undefined if it is not running. */
   #from: number | undefined;
   #to = 0;
 
-  /** `firstMax`: so many keys are in one Map, which is the fastest to read. */
+  /** @param firstMax The number of keys to store in a single Map, which is fastest to read. */
   constructor(firstMax = 0) {
     this.#firstMax = firstMax;
   }
@@ -52,12 +56,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#size;
   }
 
-  /** How many places are in use. */
+  /** The number of slots in use, including holes. */
   get entriesAndHoles(): number {
     return this.#end;
   }
 
-  /** This, deadline() and due(): see VersionedEntries. */
+  /** A lower bound for all deadlines. VersionedEntries describes it, deadline() and due(). */
   get earliest(): number {
     return this.#size === 0 ? NEVER : this.#entries.earliest;
   }
@@ -71,7 +75,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return entry === undefined ? this.#firstValues.get(key) : this.#entries.value(entry);
   }
 
-  /** The version that was set with the value; undefined: the key is absent. */
+  /** Returns the version that was set with the value, or undefined if the key is absent. */
   version(key: K): number | undefined {
     const entry = this.#find(key);
     return entry === undefined ? undefined : this.#entries.version(entry);
@@ -105,12 +109,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return true;
   }
 
-  /** Over the entries as they are now, with what `keyOf` makes of their keys. */
+  /** Returns a cursor over a snapshot of the entries. It converts each key with `keyOf`. */
   cursor<T>(keyOf: (key: K) => T): Cursor<T, V> {
     return this.#entries.cursor(this.#start, this.#end, keyOf);
   }
 
-  /** The table must not be changed meanwhile. */
+  /** Iterates over the entries. The table must not change during the iteration. */
   *[Symbol.iterator](): IterableIterator<[key: K, value: V, version: number]> {
     const entries = this.#entries;
     for (let entry = this.#start; entry < this.#end; entry++) {
@@ -126,7 +130,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #add(key: K, value: V, version: number, deadline: number): void {
     const entry = this.#end++;
     if (deadline !== NEVER) this.#firstMax = Math.min(this.#firstMax, EXPIRING_MAP_MAX);
-    // As a Map keeps -0.
+    // Normalize -0 to 0, as a Map does.
     this.#entries.put(entry, (key === 0 ? 0 : key) as K, value, version, deadline);
     this.#file(key, entry, value);
     this.undo?.push(() => this.#remove(key, --this.#end));
@@ -137,7 +141,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #file(key: K, entry: number, value: V): void {
     const map = this.#first.size < this.#firstMax ? this.#first : this.#shardOf(key);
     map.set(key, entry);
-    // A set has no values, and needs no room for them.
+    // Do not store undefined, so that a set uses no memory for values.
     if (map === this.#first && value !== undefined) this.#firstValues.set(key, value);
     this.#size++;
   }
@@ -152,12 +156,12 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     else this.#shardOf(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
-    // Not at the very limit, where the next key would need them again.
+    // Free the shards only well below the limit, so that the next key does not recreate them.
     if (this.#size === this.#first.size && this.#size < this.#firstMax / 2)
       this.#shards = undefined;
   }
 
-  /** The step that makes the entry again what it is now. */
+  /** Returns an undo step that restores the entry to its current state. */
   #restorer(entry: number): () => void {
     const entries = this.#entries;
     const key = entries.key(entry);
@@ -172,7 +176,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     };
   }
 
-  /** Takes a few steps of a pass that leaves no holes except those made meanwhile. */
+  /** Advances compaction by a few entries. A full pass removes all holes that existed when it started. */
   #compact(): void {
     if (this.undo !== undefined) return;
     if (this.#from === undefined) {
@@ -192,7 +196,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     }
   }
 
-  /** Moves the entry to a hole, or leaves it where it is. */
+  /** Moves an entry into the hole at `to`. */
   #move(from: number, to: number): void {
     if (from === to) return;
     this.#start = Math.min(this.#start, to);
@@ -206,16 +210,19 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
 
 const PRIME = 0x01000193;
 const GOLDEN_RATIO = 0.6180339887498949;
-/** A prime: a product of larger numbers, such as times in microseconds, would have no fraction left. */
+/**
+ * Numeric keys are reduced modulo this prime first. Otherwise a large key, such as a time in microseconds,
+ * would leave the product with no fractional part.
+ */
 const NUMBERS = 1_048_583;
 
-/** The number of the Map that has the key. If keys are spread unevenly, growing takes longer: that is all. */
+/** Returns the index of a key's shard. An uneven distribution only makes growth pauses longer. */
 export function shardOf(key: unknown): number {
-  // Also 0 for -0, NaN and infinity.
+  // Fibonacci hashing. It gives 0 for -0, NaN and the infinities.
   if (typeof key === 'number') return (Math.abs(((key % NUMBERS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
   const text = typeof key === 'string' ? key : String(key);
   let hash = text.length;
-  // Half of the text is enough (FNV-1a): its last character, and every second one before that.
+  // FNV-1a over every second character, starting from the last. Half of the text spreads keys well enough.
   for (let i = text.length - 1; i >= 0; i -= 2) hash = Math.imul(hash ^ text.charCodeAt(i), PRIME);
   return (hash ^ (hash >>> 16)) & (SHARDS - 1);
 }

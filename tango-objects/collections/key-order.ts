@@ -6,7 +6,7 @@ import { types } from 'node:util';
 import { invalid } from '../../common/arguments.ts';
 import { DEPTH_MAX, KEY_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 
-/** Types in their order: all keys of one type come before those of the next. */
+/** The key types in sort order. All keys of one type come before all keys of the next type. */
 const NULL = 0;
 const BOOLEAN = 1;
 const NUMBER = 2;
@@ -17,18 +17,18 @@ const DATE = 6;
 const ARRAY = 7;
 
 /**
- * The key in the form that all equal keys share: zeros have no sign, bytes are a Uint8Array, and nothing is
- * shared with the caller. Throws ERR_INVALID_ARGUMENT for a key that has no order.
+ * Normalizes a key, so that equal keys have the same form: -0 becomes 0, a Buffer becomes a Uint8Array, and
+ * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered.
  */
 export function orderedKey<K>(key: K): K {
   // Most keys are strings.
   return typeof key === 'string' ? key : (ordered(key, { depth: 0, elements: 0 }) as K);
 }
 
-/** Where in the key. */
+/** Tracks the nesting depth and the size while a key is traversed. */
 interface Place {
   depth: number;
-  /** Of all arrays so far: one that is there several times, or in itself, counts each time. */
+  /** The elements of all arrays so far. An array that is repeated or contains itself counts each time. */
   elements: number;
 }
 
@@ -52,7 +52,7 @@ function ordered(key: unknown, place: Place): unknown {
 function orderedArray(key: readonly unknown[], place: Place): unknown[] {
   if (++place.depth > DEPTH_MAX) throw invalid('key', key, `nested at most ${DEPTH_MAX} deep`);
   place.elements += key.length;
-  // Each takes a byte at least.
+  // Each element needs at least one byte when it is encoded.
   if (place.elements > KEY_BYTES_MAX) {
     throw invalid('key', key, `of at most ${KEY_BYTES_MAX} bytes`);
   }
@@ -63,9 +63,9 @@ function orderedArray(key: readonly unknown[], place: Place): unknown[] {
 
 const EXPECTED = 'null, a boolean, number, bigint, string, Uint8Array, Date or an array of these';
 
-/** Compares keys that orderedKey() has returned: negative, 0 or positive. */
+/** Compares two keys that orderedKey() has normalized. Returns a negative number, 0 or a positive number. */
 export function compareKeys(one: unknown, other: unknown): number {
-  // Most keys are strings, by UTF-16 code units as everywhere in JavaScript.
+  // Most keys are strings. They compare by UTF-16 code unit, as everywhere in JavaScript.
   if (typeof one === 'string' && typeof other === 'string') {
     return one === other ? 0 : one < other ? -1 : 1;
   }
@@ -101,14 +101,14 @@ function typeOf(key: unknown): number {
   }
 }
 
-/** Of two numbers, bigints, booleans or nulls. NaN equals itself and comes after all other numbers. */
+/** Compares two numbers, bigints, booleans or nulls. NaN equals itself and sorts after all other numbers. */
 function compare(one: number, other: number): number {
   if (one < other) return -1;
   if (one > other) return 1;
   return Number(Number.isNaN(one)) - Number(Number.isNaN(other));
 }
 
-/** By the first element that differs; a shorter array comes before a longer one that begins with it. */
+/** Compares arrays by the first element that differs. A prefix sorts before a longer array. */
 function compareArrays(one: readonly unknown[], other: readonly unknown[]): number {
   const both = Math.min(one.length, other.length);
   for (let i = 0; i < both; i++) {

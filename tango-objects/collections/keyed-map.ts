@@ -1,11 +1,11 @@
-/** What replicated maps and sets are kept in: equal values are equal keys, and changes can be on trial. */
+/** The storage behind maps and sets. Object keys are compared by content, and changes can be rolled back. */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
 import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** The key, or its encoding behind a character that no other text begins with. Equal for equal keys. */
+/** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED. */
 export type KeyId = unknown;
 
 const ENCODED = '\0';
@@ -21,13 +21,13 @@ function isEncoded(id: KeyId): boolean {
 }
 
 /**
- * A map in which keys that are not primitives are equal if their encodings are. Every operation is O(1),
- * apart from encoding such a key. Iteration is in the order in which keys were first set.
+ * A map in which object keys are equal if their encodings are equal. Every operation is O(1), apart from
+ * encoding such a key. Iteration is in insertion order.
  */
 export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   readonly #mapMax: number;
   #entries: HashTable<KeyId, V>;
-  /** Keys that are encoded, so that most need not be decoded. undefined: there was none. */
+  /** The original of each encoded key, to avoid decoding. Undefined until the first such key is set. */
   #keys: GrowingMap<KeyId, K> | undefined;
 
   constructor(mapMax = MAP_MAX) {
@@ -64,7 +64,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   }
 
   set(key: K, value: V, version = 0, deadline?: number): void {
-    // The usual keys save a call.
+    // Fast path: ordinary strings and numbers are their own IDs.
     const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
     const id = isId ? key : keyIdOf(key);
     if (id !== key && isEncoded(id)) this.#keepKey(id, key);
@@ -130,7 +130,7 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     this.#entries.undo?.push(() => keys.set(id, key));
   }
 
-  /** A key that was deleted may still be ahead of a cursor. */
+  /** Returns the key for an ID. Falls back to decoding, because a cursor may reach a key that was deleted. */
   #keyOf(id: KeyId): K {
     if (!isEncoded(id)) return id as K;
     return this.#keys?.get(id) ?? (decodeKey((id as string).slice(ENCODED.length)) as K);

@@ -1,14 +1,14 @@
 /**
- * Iterators that make each element when it is asked for. Unlike a generator, and like the iterator of an
- * array or a Map, one goes on after a loop over it was left.
+ * Iterators that compute each element on demand. Like the iterators of arrays and Maps, and unlike
+ * generators, they can be resumed after a `break`.
  */
 
-/** Stands for the end: undefined may be an element. */
+/** Marks the end of an iteration. A symbol is needed because undefined is a valid element. */
 export const END = Symbol('end');
 
 export class LazyIterator<T> implements IterableIterator<T> {
   static {
-    // That of all built-in iterators: from Node 22 on it has map(), take(), toArray() and the like.
+    // Inherit from Iterator.prototype, which has map(), take(), toArray() and so on from Node 22 on.
     const builtIn = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
     Object.setPrototypeOf(LazyIterator.prototype, builtIn);
   }
@@ -29,7 +29,7 @@ export class LazyIterator<T> implements IterableIterator<T> {
   }
 }
 
-/** For calls whose iterators have return() and throw(), so that leaving a loop ends them. */
+/** Wraps an iterable in a generator, which has return() and throw(), so that leaving a loop closes it. */
 export function* closable<T>(values: Iterable<T>): IterableIterator<T> {
   yield* values;
 }

@@ -1,4 +1,4 @@
-/** The order of keys, and entries in it. */
+/** Tests the order of keys, and SortedEntries with keys of every type. */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -35,7 +35,7 @@ const { key: keys } = fc.letrec((tie) => ({
   key: fc.oneof({ maxDepth: 2 }, leaf, fc.array(tie('key'), { maxLength: 3 })),
 }));
 
-sorted('keys have one order, and are equal where their encodings are', () => {
+sorted('keys are totally ordered, and are equal exactly if their encodings are equal', () => {
   const triple = fc.tuple(keys, keys, keys).map((three) => three.map(orderedKey));
   fc.assert(
     fc.property(triple, ([a, b, c]) => {
@@ -49,7 +49,7 @@ sorted('keys have one order, and are equal where their encodings are', () => {
   );
 });
 
-sorted('types stand one after the other, values within', () => {
+sorted('orders keys by type, then by value', () => {
   const inOrder = [
     null,
     false,
@@ -69,7 +69,7 @@ sorted('types stand one after the other, values within', () => {
     '9',
     'a',
     'ab',
-    // A pair of surrogates is below it in code units, and above it in code points.
+    // A surrogate pair sorts before U+FF5E by code unit, although its code point is higher.
     '😀',
     '\uff5e',
     new Uint8Array(0),
@@ -92,7 +92,7 @@ sorted('types stand one after the other, values within', () => {
   }
 });
 
-sorted('what has no order is refused', async () => {
+sorted('rejects keys that cannot be ordered', async () => {
   const cyclic: unknown[] = [];
   cyclic.push(cyclic);
   for (const key of [
@@ -104,7 +104,7 @@ sorted('what has no order is refused', async () => {
     new Uint16Array(1),
     [undefined],
     [[{}]],
-    // biome-ignore lint/suspicious/noSparseArray: it is what is refused
+    // biome-ignore lint/suspicious/noSparseArray: the test needs a sparse array
     [, 1],
     cyclic,
   ]) {
@@ -112,7 +112,7 @@ sorted('what has no order is refused', async () => {
   }
 });
 
-sorted('a key may have 100 levels, and no more elements than bytes', async () => {
+sorted('limits a key to 100 levels and 65,536 elements', async () => {
   let key: unknown[] = [];
   for (let i = 1; i < 100; i++) key = [key];
   assert.equal(orderedKey(key), key);
@@ -133,7 +133,7 @@ sorted('a key shares nothing with the caller', () => {
   assert.ok(Object.is(orderedKey(-0), 0));
 });
 
-sorted('every key that has an order can be set, found and deleted', () => {
+sorted('sets, finds and deletes keys of every type', () => {
   fc.assert(
     fc.property(fc.array(keys, { maxLength: 80 }), (some) => {
       const entries = new SortedEntries<unknown, number>();

@@ -1,4 +1,4 @@
-/** The entries of a sorted map or of an ordered index: a B+ tree that counts, and is copied on write. */
+/** The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. */
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
 import { WHOLE } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
@@ -11,15 +11,18 @@ const WIDTH = 48;
 export class SortedEntries<K, V> implements VersionedEntries<K, V> {
   readonly #compare: (one: K, other: K) => number;
   readonly #width: number;
-  /** Nodes with another owner are shared with a cursor, or with the tree below a trial. */
+  /** Marks the nodes that may be modified in place. Other nodes are shared with a cursor or a rollback. */
   #owner = {};
   #root = new SortedNode<K>(this.#owner, true);
-  /** How often frozen() was called. */
+  /** The number of frozen() calls so far. tryOut() uses it to detect new snapshots. */
   #freezes = 0;
-  /** The leaf in which #find() has looked. */
+  /** The leaf that the last #find() reached. */
   #leaf = this.#root;
 
-  /** By default keys are as orderedKey() returns them. `width`: the most rows that a node has. */
+  /**
+   * @param compare The order of keys. The default requires keys that orderedKey() has normalized.
+   * @param width The maximum number of rows in a node.
+   */
   constructor(compare: (one: K, other: K) => number = compareKeys, width = WIDTH) {
     this.#compare = compare;
     this.#width = width;
@@ -33,12 +36,12 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return this.#root.earliest;
   }
 
-  /** The tree, until the next change. */
+  /** The root of the tree. It is valid only until the next change. */
   get root(): SortedNode<K> {
     return this.#root;
   }
 
-  /** The tree as it is now, whatever is changed later. */
+  /** Returns the root of an immutable snapshot of the tree, in O(1). */
   frozen(): SortedNode<K> {
     this.#owner = {};
     this.#freezes++;
@@ -68,7 +71,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return row < 0 ? NEVER : this.#leaf.deadline(row);
   }
 
-  /** How many keys come before this one; undefined: it is absent. */
+  /** Returns the number of keys before `key`, or undefined if `key` is absent. */
   rank(key: K): number | undefined {
     for (let node = this.#root, before = 0; ; ) {
       const row = this.#rowOf(node, key);
@@ -99,7 +102,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return rank !== undefined;
   }
 
-  /** Deletes the entries of [from, to), within [0, size]. O(log n), however many they are. */
+  /** Deletes the entries with ranks in [from, to), in O(log n). Both bounds must be in [0, size]. */
   deleteRanks(from: number, to: number): void {
     if (from >= to) return;
     if (from === 0 && to === this.size) return this.clear();
@@ -111,7 +114,9 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     this.#root = this.#leaf = new SortedNode(this.#owner, true);
   }
 
-  /** Changes made on trial are in nodes of their own, so this is O(1), and each change O(log n). */
+  /**
+   * Starts speculation in O(1). Speculative changes copy their nodes, so a rollback restores the old root.
+   */
   tryOut(): Undo {
     const root = this.#root;
     const owner = this.#owner;
@@ -119,7 +124,8 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     this.#owner = {};
     return nestable(() => {
       this.#root = root;
-      // A cursor that was made on trial shares nodes with this root, too.
+      // A cursor created during speculation shares nodes with the old root too, so those must stay
+      // immutable.
       if (this.#freezes === freezes) this.#owner = owner;
     });
   }
@@ -134,7 +140,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     this.#owner = other.#owner;
   }
 
-  /** The key's row in #leaf; below 0: it is absent. */
+  /** Sets #leaf and returns the key's row in it, or a negative number if the key is absent. */
   #find(key: K): number {
     let node = this.#root;
     while (!node.isLeaf) node = node.child(this.#rowOf(node, key));
@@ -142,7 +148,10 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return this.#rowOf(node, key);
   }
 
-  /** Where the key is or belongs. For a key that a leaf lacks, the complement (~) of that. */
+  /**
+   * Binary search. In a branch, returns the row of the child that covers the key. In a leaf, returns the
+   * key's row, or the bitwise complement (~) of its insertion point if it is absent.
+   */
   #rowOf({ keys, isLeaf }: SortedNode<K>, key: K): number {
     let low = isLeaf ? 0 : 1;
     for (let high = keys.length; low < high; ) {
@@ -160,7 +169,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     return this.#root;
   }
 
-  /** Returns whether the key is new. The node may have a row too many afterwards. */
+  /** Sets a key in a subtree, and returns true if it is new. The caller splits `node` if it is overfull. */
   #set(node: SortedNode<K>, key: K, value: V, version: number, deadline: number): boolean {
     const row = this.#rowOf(node, key);
     if (deadline > node.latest) node.latest = deadline;
@@ -180,13 +189,13 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     node.numbers[row]++;
     const width = this.#width;
     if (child.keys.length <= width) return true;
-    // If keys are set in their order, as from a checkpoint, the nodes stay full.
+    // Split at the end if keys arrive in order, as from a checkpoint, so that nodes stay full.
     const isLast = row === node.keys.length - 1 && child.keys[width] === key;
     node.split(row, isLast ? width : width >> 1);
     return true;
   }
 
-  /** Something of the node remains. */
+  /** Deletes the ranks [from, to) of a subtree. The range must not cover the whole subtree. */
   #delete(node: SortedNode<K>, from: number, to: number): void {
     if (node.isLeaf) return node.remove(from, to - from);
     let row = 0;
@@ -204,7 +213,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V> {
     this.#mend(node, row - 2);
   }
 
-  /** Joins a child and the next if that leaves room to grow. */
+  /** Merges a child with its right sibling if the result would be at most three quarters full. */
   #mend(branch: SortedNode<K>, row: number): void {
     if (row < 0 || row + 1 >= branch.keys.length) return;
     const rows = branch.child(row).keys.length + branch.child(row + 1).keys.length;

@@ -1,24 +1,24 @@
 /**
- * A node of the B+ tree in sorted-entries.ts: rows, kept as columns. A leaf has a row for each entry, and a
- * branch one that sums up each child.
+ * A node of the B+ tree in sorted-entries.ts. Its rows are stored in four parallel arrays. A leaf has one
+ * row per entry, and a branch has one row per child.
  *
- *              keys                        values   numbers            deadlines
- *   leaf       key                         value    version            deadline
- *   branch     divides it from the child   child    entries below it   none below it is earlier
- *              before
+ *              keys                      values   numbers                 deadlines
+ *   leaf       key                       value    version                 deadline
+ *   branch     separator from the        child    number of entries in    lower bound for the
+ *              previous child                     the child's subtree     subtree's deadlines
  */
 import { NEVER, TIMELESS } from '../map/versioned-entries.ts';
 
 export class SortedNode<K> {
-  /** The token of the tree that may change the node in place. */
+  /** Identifies the tree that may modify the node in place. */
   readonly owner: object;
   readonly isLeaf: boolean;
   keys: K[] = [];
   values: unknown[] = [];
   numbers: number[] = [];
-  /** undefined: NEVER in each row. */
+  /** Undefined if the deadline of every row is NEVER. */
   deadlines: number[] | undefined;
-  /** From this time on, all entries in it or below it are due: a cursor passes them at once. */
+  /** An upper bound for the deadlines in this subtree. After that time, a cursor skips the whole subtree. */
   latest = TIMELESS;
 
   constructor(owner: object, isLeaf: boolean) {
@@ -26,7 +26,7 @@ export class SortedNode<K> {
     this.isLeaf = isLeaf;
   }
 
-  /** How many entries are in it, or below it. */
+  /** The number of entries in this subtree. */
   get size(): number {
     return this.before(this.keys.length);
   }
@@ -35,7 +35,7 @@ export class SortedNode<K> {
     return this.deadlines === undefined ? NEVER : Math.min(...this.deadlines);
   }
 
-  /** How many entries the rows before this one stand for. */
+  /** Returns the number of entries that the rows before `row` cover. */
   before(row: number): number {
     if (this.isLeaf) return row;
     let sum = 0;
@@ -47,7 +47,7 @@ export class SortedNode<K> {
     return this.values[row] as SortedNode<K>;
   }
 
-  /** The child, which this node's owner may change afterwards. */
+  /** Returns a child that this node's owner may modify. Copies the child first if it is shared. */
   ownChild(row: number): SortedNode<K> {
     const child = this.child(row);
     return child.owner === this.owner ? child : (this.values[row] = child.copy(this.owner));
@@ -88,7 +88,7 @@ export class SortedNode<K> {
     this.deadlines?.splice(row, count);
   }
 
-  /** A node with the rows of [from, to). */
+  /** Returns a new node with the rows in [from, to). */
   copy(owner: object, from = 0, to = this.keys.length): SortedNode<K> {
     const copy = new SortedNode<K>(owner, this.isLeaf);
     copy.keys = this.keys.slice(from, to);
@@ -107,7 +107,7 @@ export class SortedNode<K> {
     return copy;
   }
 
-  /** Makes two of a child; the second one begins with its row `at`. Copies have no room to spare. */
+  /** Splits a child before its row `at`. Both halves are copies, so their arrays have no spare capacity. */
   split(row: number, at: number): void {
     const child = this.child(row);
     this.values[row] = child.copy(this.owner, 0, at);
@@ -115,12 +115,13 @@ export class SortedNode<K> {
     this.insertChild(row + 1, child.copy(this.owner, at));
   }
 
-  /** Makes one of a child and the next. */
+  /** Merges a child with its right sibling. */
   join(row: number): void {
     const left = this.ownChild(row);
     const right = this.child(row + 1);
     for (let i = 0; i < right.keys.length; i++) {
-      // The first key of a branch divides nothing, and lower ones may have been set since.
+      // A branch's first key is not a valid separator, because lower keys may have been inserted since. Use
+      // the parent's separator instead.
       const key = i === 0 && !right.isLeaf ? this.keys[row + 1] : right.keys[i];
       left.insert(left.keys.length, key, right.values[i], right.numbers[i], right.deadline(i));
     }
@@ -130,7 +131,7 @@ export class SortedNode<K> {
     this.remove(row + 1, 1);
   }
 
-  /** How many entries come before the first one whose key fails the test. All later ones must fail it. */
+  /** Counts the leading entries whose keys pass `test`. Once a key fails, all later keys must fail too. */
   countWhile(test: (key: K) => boolean): number {
     let low = this.isLeaf ? 0 : 1;
     for (let high = this.keys.length; low < high; ) {
@@ -142,8 +143,9 @@ export class SortedNode<K> {
   }
 
   /**
-   * Visits the entries with ranks in [from, to) that are due, until `visit` returns false; returns false
-   * then. Corrects the deadlines of branches on its way, which is right for every tree that shares them.
+   * Calls `visit` for each due entry with a rank in [from, to). Stops and returns false when `visit`
+   * returns false. It also corrects the deadline bounds of the branches in place, which is safe because the
+   * corrected bounds hold for every tree that shares these nodes.
    */
   visitDue(
     now: number,

@@ -1,4 +1,4 @@
-/** Counters, by two clients on one thread that take turns. */
+/** Tests counters, with two clients on one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -38,7 +38,7 @@ counters('add in a transaction reads the sum, increase does not', async () => {
   }
 });
 
-counters('what was increased is seen by the body, and by a read after it', async () => {
+counters('shows an increase within its transaction and to later reads', async () => {
   const { tango, counter, same } = await twoCounters();
   await counter.increase();
   counter.increaseSync(4);
@@ -54,7 +54,7 @@ counters('what was increased is seen by the body, and by a read after it', async
   assert.is(same.value, 3);
 });
 
-counters('a sum beyond the safe integers is refused, and no number is given twice', async () => {
+counters('rejects a sum beyond the safe integers, and never returns a number twice', async () => {
   const { tango, counter, same } = await twoCounters();
   assert.is(await counter.add(MOST - 1), MOST - 1);
   assert.is(await counter.next(), MOST - 1, 'the last number');
@@ -71,7 +71,7 @@ counters('a sum beyond the safe integers is refused, and no number is given twic
     assert.equal([counter.value, same.value], [MOST, MOST]);
   }
   await counter.increase(1);
-  assert.equal([counter.value, same.value], [MOST, MOST], 'and no client is told');
+  assert.equal([counter.value, same.value], [MOST, MOST], 'the overflow is ignored');
   const late = await (await logs.attach(tango)).counter('counter');
   assert.is(await late.add(-MOST), 0);
   assert.is(await counter.add(-MOST), -MOST);

@@ -38,8 +38,8 @@ export class TangoCounter extends ReplicatedObject<number> {
   }
 
   /**
-   * Adds `n` and resolves to the new value. In a transaction this reads the counter, so prefer {@link
-   * increase} if you do not need the result.
+   * Adds `n` and resolves to the new value. In a transaction this reads the counter, so prefer
+   * {@link increase} if you do not need the result.
    *
    * @param n A safe integer, which may be negative. The default is 1.
    * @throws `ERR_INVALID_ARGUMENT` if `n` or the new value is not a safe integer. The counter is then

@@ -1,5 +1,5 @@
 /**
- * Lines of ledgers: first which ones there are, then their entries.
+ * The export format of ledgers. The first line lists the ledgers, and their entries and seals follow.
  *
  *     {"created":9,"ledgers":[0,3]}   {"ledger":3,"entry":{"$Uint8Array":"…"}}   {"ledger":3,"sealed":true}
  */
@@ -14,9 +14,11 @@ import {
 } from '../export/class-lines.ts';
 import { TangoLedgers } from './tango-ledgers.ts';
 
-/** Ledgers keep their numbers, and no other ledger ever gets the number of a deleted one. */
+/**
+ * The target of an import. It preserves ledger numbers, so the number of a deleted ledger is never reused.
+ */
 class NewLedgers extends TangoLedgers {
-  /** Makes empty ledgers that this thread writes: part of the next checkpoint, and in no entry of the log. */
+  /** Creates empty ledgers with this thread as writer. Only the next checkpoint records them, not the log. */
   begin(created: number, ledgers: readonly number[]): void {
     this.restore([created, ledgers.map((ledger) => [ledger, this.writer])]);
   }

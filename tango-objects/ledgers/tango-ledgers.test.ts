@@ -1,4 +1,4 @@
-/** Ledgers: one writer each, fenced by a seal, by clients on both links. */
+/** Tests ledgers: numbering, fencing by a seal, transactions and checkpoints. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -61,7 +61,7 @@ for (const link of ['mailbox', 'direct'] as const) {
       assert.equal(texts(own.read(ledger, 5, 7)), ['5', '6']);
       assert.is((await streamed(others.entries(ledger))).length, 101);
       assert.equal(await streamed(others.entries(ledger, { from: 3, to: 5 })), ['3', '4']);
-      // Of the next one: another number, and entries from 0 again.
+      // Another ledger has a different number, and its entries start at 0 again.
       const next = await others.create();
       assert.is.not(next, ledger);
       assert.is(await others.append(next, bytes('x')), 0);
@@ -82,7 +82,7 @@ cases('one of two writers is fenced, and no entry is lost or duplicated', async 
   const appends: Promise<void>[] = [];
   for (let i = 0; i < 50; i++) appends.push(own.append(ledger, bytes(`${i}`)).then(tell(`${i}`)));
   await Promise.all(appends.splice(0));
-  // These are on their way while the other one seals.
+  // These appends are in flight while the other client seals the ledger.
   for (let i = 50; i < 60; i++) {
     const text = `${i}`;
     appends.push(
@@ -101,14 +101,14 @@ cases('one of two writers is fenced, and no entry is lost or duplicated', async 
   assert.is(await codeOf(() => own.append(ledger, bytes('late'))), 'ERR_SEALED');
   assert.is(await codeOf(() => own.appendSync(ledger, bytes('late'))), 'ERR_SEALED');
   assert.is(await own.seal(ledger), last, 'sealed again: the same');
-  // The client that goes on makes a ledger of its own.
+  // The client that takes over creates its own ledger.
   const next = await others.create();
   assert.is(await others.append(next, bytes('goes on')), 0);
   assert.is(await codeOf(() => own.append(next, bytes('x'))), 'ERR_SEALED', 'not its writer');
   assert.is(own.last(next), 0);
 });
 
-cases('what cannot be is refused before anything is appended', async () => {
+cases('rejects invalid calls before anything is appended', async () => {
   const { tango, own, others } = await two();
   const ledger = await own.create();
   const sealed = await own.create();
@@ -139,53 +139,50 @@ cases('what cannot be is refused before anything is appended', async () => {
   assert.equal(own.list(), [ledger, sealed]);
 });
 
-cases(
-  'in a transaction an entry is appended with what else is changed, or not at all',
-  async () => {
-    const { tango, other, own, others } = await two();
-    const map = await tango.map<string, number>('m');
-    const ledger = await own.create();
-    await own.append(ledger, bytes('a'));
-    const made = await tango.transact(() => {
-      const entry = own.appendSync(ledger, bytes('b'));
+cases('appends an entry atomically with the other changes of a transaction', async () => {
+  const { tango, other, own, others } = await two();
+  const map = await tango.map<string, number>('m');
+  const ledger = await own.create();
+  await own.append(ledger, bytes('a'));
+  const made = await tango.transact(() => {
+    const entry = own.appendSync(ledger, bytes('b'));
+    map.setSync('entry', entry);
+    const inside = own.createSync();
+    own.appendSync(inside, bytes('c'));
+    // The transaction reads its own entries before they are in the log.
+    assert.equal(texts(own.read(ledger)), ['a', 'b']);
+    return inside;
+  });
+  assert.is(map.get('entry'), 1);
+  assert.equal(texts(others.read(ledger)), ['a', 'b']);
+  assert.equal(texts(others.read(made)), ['c']);
+  const thrown = await codeOf(() =>
+    tango.transact(() => {
+      own.appendSync(ledger, bytes('x'));
+      own.sealSync(made);
+      own.deleteSync(ledger);
+      map.setSync('entry', 99);
+      own.appendSync(made, bytes('it is sealed'));
+    }),
+  );
+  assert.is(thrown, 'ERR_SEALED');
+  assert.equal([own.list(), own.last(ledger), own.isSealed(made)], [[ledger, made], 1, false]);
+  // A concurrent seal makes the transaction retry, and the retry fails.
+  let runs = 0;
+  const fenced = await codeOf(() =>
+    tango.transact(() => {
+      runs++;
+      const entry = own.appendSync(ledger, bytes('y'));
+      others.sealSync(ledger);
       map.setSync('entry', entry);
-      const inside = own.createSync();
-      own.appendSync(inside, bytes('c'));
-      // Before they are in the log.
-      assert.equal(texts(own.read(ledger)), ['a', 'b']);
-      return inside;
-    });
-    assert.is(map.get('entry'), 1);
-    assert.equal(texts(others.read(ledger)), ['a', 'b']);
-    assert.equal(texts(others.read(made)), ['c']);
-    const thrown = await codeOf(() =>
-      tango.transact(() => {
-        own.appendSync(ledger, bytes('x'));
-        own.sealSync(made);
-        own.deleteSync(ledger);
-        map.setSync('entry', 99);
-        own.appendSync(made, bytes('it is sealed'));
-      }),
-    );
-    assert.is(thrown, 'ERR_SEALED');
-    assert.equal([own.list(), own.last(ledger), own.isSealed(made)], [[ledger, made], 1, false]);
-    // A seal that comes between: the body begins again, and fails.
-    let runs = 0;
-    const fenced = await codeOf(() =>
-      tango.transact(() => {
-        runs++;
-        const entry = own.appendSync(ledger, bytes('y'));
-        others.sealSync(ledger);
-        map.setSync('entry', entry);
-      }),
-    );
-    assert.equal([fenced, runs, map.get('entry')], ['ERR_SEALED', 2, 1]);
-    assert.is(await other.transact(() => others.last(ledger)), 1);
-  },
-);
+    }),
+  );
+  assert.equal([fenced, runs, map.get('entry')], ['ERR_SEALED', 2, 1]);
+  assert.is(await other.transact(() => others.last(ledger)), 1);
+});
 
 cases(
-  'a checkpoint keeps the entries, and history reads them as long as they are there',
+  'preserves entries across a checkpoint, and a snapshot reads them until they are trimmed',
   async () => {
     const { tango, own, others } = await two();
     const ledger = await own.create();
@@ -214,7 +211,7 @@ cases(
   },
 );
 
-cases('entries that need several of the log are whole, and are moved along', async () => {
+cases('relocates entries that span several log entries', async () => {
   const tango = await logs.open({ entryBytesMax: 4 * KIB });
   const own = await tango.ledgers('l');
   const ledger = await own.create();
@@ -232,7 +229,7 @@ cases('entries that need several of the log are whole, and are moved along', asy
 });
 
 inLongRun(cases)(
-  'a writer is killed: what it was told is there, and its successor fences it',
+  'retains the acknowledged entries of a killed writer, and its successor fences it',
   async () => {
     const tango = await logs.open({ logBytes: 4096 * KIB });
     const own = await tango.ledgers('l');
@@ -251,7 +248,7 @@ inLongRun(cases)(
         });
       });
       await within(20_000, 'entries of a worker', enough);
-      // The first one is fenced while it lives.
+      // In the first round, the writer is fenced while it is still running.
       if (round === 0) {
         const exited = once(worker, 'exit');
         own.sealSync(ledger);
@@ -260,7 +257,8 @@ inLongRun(cases)(
       const last = own.sealSync(ledger);
       const entries = texts(own.read(ledger));
       assert.is(entries.length, last + 1);
-      // Each once, in order: those that it was told, and perhaps some whose answer it has not lived to hear.
+      // Each entry appears once, in order: all acknowledged entries, and possibly some unacknowledged
+      // entries.
       assert.equal(
         entries,
         Array.from(entries, (_, i) => `${i}`),

@@ -254,7 +254,10 @@ export class TangoLedgers extends SlicedObject<Operation> {
     return this.#numberOf(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
-  /** Deletes a ledger, sealed or not, and frees its entries. Resolves to false if a concurrent call won. */
+  /**
+   * Deletes a ledger, sealed or not, and frees the space of its entries. Resolves to true, or to false if a
+   * concurrent call deleted it first.
+   */
   delete(ledger: number): Promise<boolean> {
     return this.change<boolean>([DELETE, ledger], [ledger, LIST]);
   }
@@ -453,7 +456,10 @@ function* placesOf(ledgers: Iterable<[number, Ledger]>): Iterable<PlacedEntry | 
 
 function bytesOf(operation: Operation): Uint8Array {
   if (operation[0] === APPEND || operation[0] === RELOCATE) return operation[3];
-  throw new TangoError('ERR_CORRUPT', 'the log has no ledger entry at the location that the ledger refers to');
+  throw new TangoError(
+    'ERR_CORRUPT',
+    'the log has no ledger entry at the location that the ledger refers to',
+  );
 }
 
 function sealedError(object: string, ledger: number): TangoError {

@@ -1,4 +1,4 @@
-/** What the contract of every object does not say of lists: changes outside of them, long ones, feeds. */
+/** Tests what the shared object contract does not cover for lists: bad indexes, long lists and feeds. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
@@ -19,7 +19,7 @@ lists.before(async () => {
 
 lists.after(() => logs.close());
 
-/** A list that was not used yet, in both clients. */
+/** Opens a new list in both clients. */
 async function twoLists<T = number>(...elements: T[]) {
   const name = `l${++names}`;
   const list = await tango.list<T>(name);
@@ -27,7 +27,7 @@ async function twoLists<T = number>(...elements: T[]) {
   return { list, same: await other.list<T>(name) };
 }
 
-/** How often the body of a transaction runs if `meanwhile` happens in it. */
+/** Returns how many times a transaction runs if `meanwhile` is called during its first attempt. */
 function runsOf(read: () => unknown, list: TangoList, meanwhile: () => unknown): number {
   let runs = 0;
   tango.transactSync(() => {
@@ -38,33 +38,30 @@ function runsOf(read: () => unknown, list: TangoList, meanwhile: () => unknown):
   return runs;
 }
 
-lists(
-  'where a change takes its place in the log decides whether it is within the list',
-  async () => {
-    const { list, same } = await twoLists(1, 2, 3);
-    // Each was within the list when it was made.
-    const ends = [
-      list.delete(2),
-      list.set(2, 30),
-      list.insert(3, 40),
-      list.insert(2, 50),
-      list.set(2, 60),
-    ];
-    const settled = await Promise.allSettled(ends);
-    assert.equal(
-      settled.map(({ status }) => status),
-      ['fulfilled', 'rejected', 'rejected', 'fulfilled', 'fulfilled'],
-    );
-    assert.equal([...same], [1, 2, 60]);
-    const { reason } = settled[2] as PromiseRejectedResult;
-    assert.instance(reason, TangoError);
-    assert.equal([reason.code, reason.object], ['ERR_INVALID_ARGUMENT', list.name]);
-    assert.match(reason.message, /index=3, length=2/);
-    assert.is(await ends[0], 3);
-  },
-);
+lists('checks an index against the list at the position of the change in the log', async () => {
+  const { list, same } = await twoLists(1, 2, 3);
+  // Every index is in bounds when the call is made.
+  const ends = [
+    list.delete(2),
+    list.set(2, 30),
+    list.insert(3, 40),
+    list.insert(2, 50),
+    list.set(2, 60),
+  ];
+  const settled = await Promise.allSettled(ends);
+  assert.equal(
+    settled.map(({ status }) => status),
+    ['fulfilled', 'rejected', 'rejected', 'fulfilled', 'fulfilled'],
+  );
+  assert.equal([...same], [1, 2, 60]);
+  const { reason } = settled[2] as PromiseRejectedResult;
+  assert.instance(reason, TangoError);
+  assert.equal([reason.code, reason.object], ['ERR_INVALID_ARGUMENT', list.name]);
+  assert.match(reason.message, /index=3, length=2/);
+  assert.is(await ends[0], 3);
+});
 
-lists('what another client has done before decides as well', async () => {
+lists('checks an index against the earlier changes of another client', async () => {
   const { list, same } = await twoLists(1, 2);
   assert.is(list.length, 2);
   await same.clear();
@@ -82,7 +79,7 @@ lists('what another client has done before decides as well', async () => {
   assert.equal([...list], []);
 });
 
-lists('what is no index is refused before anything is appended', async () => {
+lists('rejects an invalid index before anything is appended', async () => {
   const { list } = await twoLists(1, 2);
   const tail = tango.log.tailSync();
   for (const index of [-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, '0', undefined, null]) {
@@ -108,7 +105,7 @@ lists('what is no index is refused before anything is appended', async () => {
   assert.equal([...list], [1, 2]);
 });
 
-lists('a change that a body was refused is no part of its transaction', async () => {
+lists('leaves a rejected change out of its transaction', async () => {
   const { list, same } = await twoLists(1);
   for (const change of [
     () => list.setSync(1, 9),
@@ -128,7 +125,7 @@ lists('a change that a body was refused is no part of its transaction', async ()
   }
   tango.transactSync(() => {
     list.appendSync(2);
-    // Within it by what the body itself has done.
+    // This index is in bounds only because of the transaction's own append.
     list.setSync(1, 20);
     list.insertSync(2, 30);
     assert.is(list.deleteSync(0), 1);
@@ -136,7 +133,7 @@ lists('a change that a body was refused is no part of its transaction', async ()
   assert.equal([...same], [20, 30]);
 });
 
-lists('a short slice is read by element, a long one as a whole', async () => {
+lists('tracks a short slice by element, and a long slice as a read of the whole list', async () => {
   const { list, same } = await twoLists(...Array.from({ length: 300 }, (_, i) => i));
   const set = (): void => same.setSync(200, -1);
   assert.is(
@@ -165,7 +162,7 @@ lists('a short slice is read by element, a long one as a whole', async () => {
   );
 });
 
-lists('a long list is changed in its midst, also on trial', async () => {
+lists('changes the middle of a long list, also speculatively', async () => {
   const count = 20_000;
   const plain = Array.from({ length: count }, (_, i) => i);
   const { list, same } = await twoLists(...plain);
@@ -194,7 +191,7 @@ lists('a long list is changed in its midst, also on trial', async () => {
   assert.is(list.length, count);
 });
 
-lists('looks like an array', async () => {
+lists('has the read methods of an array', async () => {
   const { list } = await twoLists<unknown>('a', { x: [1] }, undefined, 'a');
   assert.equal([...list.entries()].slice(1, 3), [
     [1, { x: [1] }],
@@ -208,7 +205,7 @@ lists('looks like an array', async () => {
   });
   assert.equal(seen.slice(0, 6), ['a', 0, true, { x: [1] }, 1, true]);
   assert.equal([list.at(-1), list.at(4), list.at(-5)], ['a', undefined, undefined]);
-  // Of one moment, whatever is changed meanwhile.
+  // The iterator reads a snapshot, so it does not see the appended elements.
   let rounds = 0;
   for (const _ of list) {
     rounds++;
@@ -217,7 +214,7 @@ lists('looks like an array', async () => {
   assert.equal([rounds, list.length], [4, 8]);
 });
 
-lists('a feed tells each change', async () => {
+lists('reports each change in a feed', async () => {
   const { list } = await twoLists<string>();
   const from = tango.log.tailSync();
   await list.push('a', 'b');
@@ -241,7 +238,7 @@ lists('a feed tells each change', async () => {
   ]);
 });
 
-lists('the error for an index outside the list has the caller in its stack', async () => {
+lists('includes the caller in the stack of an out-of-bounds error', async () => {
   const { list } = await twoLists(1);
   const awaitingCaller = async () => void (await list.set(3, 0));
   const blockingCaller = async () => void list.setSync(3, 0);

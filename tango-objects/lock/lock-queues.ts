@@ -1,12 +1,13 @@
 /**
- * Which requests hold which lock, and which wait for it, for all locks of a log. Each holder of a lock has a
- * greater token than those before it, and a lock that is not held takes no room for long:
+ * The request queues of all locks of a log. Each holder of a lock gets a greater fencing token than all
+ * earlier holders, yet a lock that is not in use eventually needs no memory. What is stored depends on the
+ * lock's state:
  *
- *   held      token, and a line of requests, the first of which hold it, as many as it has permits
- *   released  token, while it is among the IDLE_MAX that were released last
- *   else      nothing: the next holder's token is above the floor, which is above all that were forgotten
+ *   held       its last token and its queue. The first `permits` requests in the queue hold the lock.
+ *   released   its last token, while it is among the IDLE_MAX most recently released locks
+ *   forgotten  nothing. Its next token is above the floor, the highest token of any forgotten lock.
  *
- * Every operation is O(1), and undoing it costs as much as it has changed.
+ * Adding or removing a request is O(1), and a rollback costs as much as the changes that it undoes.
  */
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -20,31 +21,31 @@ import { allOf, type Cursor, TIMELESS } from '../map/versioned-entries.ts';
 /** A request for a lock. */
 export interface Request {
   readonly session: SessionId;
-  /** Counted by each thread for itself. */
+  /** A sequence number within the requesting thread. */
   readonly number: number;
   readonly lock: string;
-  /** How many may hold the lock at once. All requests in a line say the same. */
+  /** The maximum number of holders. It is the same in all requests of one queue. */
   readonly permits: number;
 }
 
 export type Holder = Request & { readonly token: number };
 
-/** Released locks that go on counting from their own token. */
+/** The number of released locks whose last token is remembered. */
 const IDLE_MAX = 100;
 
-/** A request in a line, and its neighbours there. */
+/** A node in a lock's doubly linked queue. `before` and `next` are the keys of the adjacent requests. */
 interface Place {
   readonly request: Request;
   readonly before: string | undefined;
   readonly next: string | undefined;
-  /** undefined: it waits. */
+  /** The request's fencing token, or undefined while it waits. */
   readonly token: number | undefined;
 }
 
 /** The queue of one lock. `first`, `last` and `newest` are request keys. */
 interface Line {
   readonly permits: number;
-  /** The last one that was given, to the request that became a holder last. */
+  /** The last token issued. It belongs to `newest`, the request that most recently became a holder. */
   readonly token: number;
   readonly newest: string;
   readonly first: string;
@@ -52,15 +53,16 @@ interface Line {
   readonly length: number;
 }
 
-/** What a checkpoint has in front of the requests. */
+/** The tokens of released locks, which a checkpoint stores before the requests. */
 interface Released {
   readonly floor: number;
   readonly idle: readonly (readonly [lock: string, token: number])[];
 }
 
 /**
- * In the order in which they were made. `token`: the last one of the lock. With one permit that is all;
- * `own`: the token of the request, 0 if it waits.
+ * A request in a checkpoint, which lists requests in the order in which they were made. `token` is the
+ * lock's last token. The last two fields are omitted if there is one permit. `own` is the request's token,
+ * or 0 if it waits.
  */
 type SavedRequest = readonly [
   lock: string,
@@ -77,18 +79,18 @@ export const RELEASED_FIELDS = ['floor', 'idle'];
 export class LockLines {
   readonly #places = new KeyedMap<string, Place>();
   readonly #lines = new KeyedMap<string, Line>();
-  /** How many places each session has. There are few sessions, so a trial copies this. */
+  /** The number of requests per session. There are few sessions, so tryOut() simply copies this map. */
   #sessions = new Map<SessionId, number>();
-  /** Tokens of released locks, the last one at the end. */
+  /** The last tokens of released locks, in order of release. */
   #idle = new Map<string, number>();
   #floor = 0;
 
-  /** The names of the locks that are held. */
+  /** Returns the names of the locks that are held. */
   held(): Iterable<string> {
     return allOf(this.#lines.cursor(), ({ key }) => key);
   }
 
-  /** Those that hold the lock, and have a token above `above`; the newest first. */
+  /** Yields the holders of a lock whose tokens are greater than `above`, newest first. */
   *holders(lock: string, above = 0): Iterable<Holder> {
     for (let key = this.#lines.get(lock)?.newest; key !== undefined; ) {
       const { request, token, before } = this.#places.get(key) as Place;
@@ -98,7 +100,7 @@ export class LockLines {
     }
   }
 
-  /** The one that has held the lock longest. */
+  /** Returns the holder that has held the lock longest. */
   holder(lock: string): Holder | undefined {
     const line = this.#lines.get(lock);
     if (line === undefined) return undefined;
@@ -106,12 +108,12 @@ export class LockLines {
     return { ...request, token: token as number };
   }
 
-  /** The last one that was given, while the lock is held. */
+  /** Returns the last token issued for a held lock, or 0 if the lock is not held. */
   lastToken(lock: string): number {
     return this.#lines.get(lock)?.token ?? 0;
   }
 
-  /** How many requests wait for the lock. */
+  /** Returns the number of requests that wait for the lock. */
   waiting(lock: string): number {
     const line = this.#lines.get(lock);
     return line === undefined ? 0 : Math.max(0, line.length - line.permits);
@@ -122,7 +124,7 @@ export class LockLines {
     return line === undefined || line.length < line.permits;
   }
 
-  /** False: the lock is in use with another number of permits. */
+  /** Returns false if the lock is in use with a different number of permits. */
   mayHave(lock: string, permits: number): boolean {
     return (this.#lines.get(lock)?.permits ?? permits) === permits;
   }
@@ -131,7 +133,7 @@ export class LockLines {
     return this.#places.has(keyOf(request));
   }
 
-  /** The token of a request that holds its lock. */
+  /** Returns the request's token, or undefined if the request does not hold its lock. */
   tokenOf(request: Request): number | undefined {
     return this.#places.get(keyOf(request))?.token;
   }
@@ -144,7 +146,7 @@ export class LockLines {
     return this.#sessions.has(session);
   }
 
-  /** The first `most` locks that the session holds or waits for. O(n) in all requests. */
+  /** Returns up to `most` locks that the session holds or waits for. O(n) in the requests for all locks. */
   locksOf(session: SessionId, most: number): string[] {
     const locks = new Set<string>();
     for (const request of allOf(this.#places.cursor(), ({ value }) => value.request)) {
@@ -154,7 +156,7 @@ export class LockLines {
     return [...locks];
   }
 
-  /** Puts the request at the end of the line, unless it is already there. */
+  /** Appends a request to its lock's queue, unless it is already queued. */
   add(request: Request): void {
     const key = keyOf(request);
     if (this.#places.has(key)) return;
@@ -176,7 +178,10 @@ export class LockLines {
     this.#lines.set(lock, { ...line, ...given, last: key, length: line.length + 1 });
   }
 
-  /** Takes the request out of the line; if it held the lock, the next one does. False: it was not there. */
+  /**
+   * Removes a request from its queue. If it held the lock, the first waiting request becomes a holder.
+   * Returns false if the request was not queued.
+   */
   remove(request: Request): boolean {
     const key = keyOf(request);
     const place = this.#places.get(key);
@@ -200,7 +205,7 @@ export class LockLines {
     return true;
   }
 
-  /** `left`: it held the lock, and has left the line. */
+  /** Grants the permit of `left`, a holder that was just removed, to the first waiting request, if any. */
   #passOn(line: Line, left: Place): Line {
     const isNewest = keyOf(left.request) === line.newest;
     const next = isNewest ? left.next : this.#places.get(line.newest)?.next;
@@ -210,7 +215,7 @@ export class LockLines {
     return { ...line, token, newest: next };
   }
 
-  /** Ends the session's hold on these locks, and its places in their lines. O(n) in these. */
+  /** Removes all of a session's requests for these locks. O(n) in the lengths of their queues. */
   end(session: SessionId, locks: readonly string[]): void {
     for (const lock of locks) {
       const own: Request[] = [];
@@ -219,7 +224,7 @@ export class LockLines {
         if (request.session === session) own.push(request);
         key = next;
       }
-      // From the back, so that none of them is given the lock by the one before it.
+      // Remove from the back, so that the lock is never granted to another request of this session.
       for (const request of own.reverse()) this.remove(request);
     }
   }
@@ -240,7 +245,7 @@ export class LockLines {
     );
   }
 
-  /** The whole view as it is now, behind the sessions that have `ended`. */
+  /** Captures the state for a checkpoint: the `ended` sessions, the released locks, then all requests. */
   freeze(ended: readonly SessionId[]): FrozenState {
     const released: Released = { floor: this.#floor, idle: [...this.#idle] };
     return frozenState(
@@ -249,7 +254,7 @@ export class LockLines {
     );
   }
 
-  /** Takes the slices of freeze(); the view has to be a fresh one. */
+  /** Restores the slices that freeze() produced. This object must be empty. */
   restoring(end: (ended: readonly SessionId[]) => void): Restoring {
     const take = (saved: SavedRequest): void => {
       checkStoredArray('state', 'locks', saved, SAVED_REQUEST_LENGTH);
@@ -289,10 +294,10 @@ export class LockLines {
   }
 }
 
-/** A request is looked up several times in a row, and a new string would be hashed each time. */
+/** Caches the last key. A request is looked up several times in a row, and V8 would hash each new string. */
 let latest = { session: 0, number: 0, key: '0 0' };
 
-/** Different for any two requests, of whatever threads. */
+/** Returns a key that identifies a request across all threads. */
 function keyOf({ session, number }: Request): string {
   if (session !== latest.session || number !== latest.number) {
     latest = { session, number, key: `${session} ${number}` };
@@ -307,7 +312,7 @@ function* savedRequests(
   const tokens = new GrowingMap<string, number>();
   for (const { request, token: own = 0 } of allOf(places, ({ value }) => value)) {
     const { lock, session, number, permits } = request;
-    // Lines are roughly in the order of their requests, so this is usually one step or none.
+    // Queues are roughly in the order of their requests, so this usually advances by at most one step.
     while (!tokens.has(lock) && lines.advance(TIMELESS)) tokens.set(lines.key, lines.value.token);
     const saved = [lock, tokens.get(lock) as number, session, number] as const;
     yield permits === 1 ? saved : [...saved, permits, own];

@@ -1,7 +1,10 @@
 /**
- * All locks of a log, in one object: a change to a lock is a change to this object, under the lock's name.
- * If each were an object of its own, dropping an unused lock would race with requests for it. A session also
- * loses all of its locks at one place. But a thread that uses one lock plays the changes to all of them.
+ * The single object that stores all locks of a log. A change of a lock is a change of this object, with the
+ * lock's name as the conflict key.
+ *
+ * With one object per lock, dropping an unused lock would race with requests for it. A single object also
+ * lets a session lose all its locks at one log position. The cost is that a thread that uses any lock plays
+ * the changes of all locks.
  */
 
 import { abortedError, invalid } from '../../common/arguments.ts';
@@ -27,7 +30,7 @@ import { LockHold, type LockHolder } from './lock-hold.ts';
 import { type Holder, LockLines, type Request } from './lock-queues.ts';
 import { LockWaits } from './lock-waits.ts';
 
-/** What a change does, as stored in the log. */
+/** Operation codes, as stored in the log. GIVE_UP releases a lock or withdraws a waiting request. */
 export const REQUEST = 0;
 const TRY = 1;
 const GIVE_UP = 2;
@@ -42,12 +45,12 @@ const OPERATIONS = new OperationTable('locks', {
 type AskKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
 
 type Operation =
-  /** `permits`: missing if it is 1. */
+  /** `permits` is omitted if it is 1. */
   | readonly [kind: AskKind, session: SessionId, request: number, lock: string, permits?: number]
-  /** The session has ended, and loses these locks and its places in their lines. */
+  /** The session has ended, so its requests for these locks are removed. */
   | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
 
-/** How a thread has opened a lock. */
+/** The options with which a thread has opened a lock. */
 export interface LockUse {
   readonly permits: number;
   readonly durability: Durability | undefined;
@@ -59,7 +62,7 @@ function operationOf(kind: AskKind, { session, number, lock, permits }: Request)
   return permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits];
 }
 
-/** For change feeds. */
+/** Converts a stored operation into the form that change feeds report. */
 export function describeOperation(operation: unknown): unknown {
   OPERATIONS.check(operation);
   const [kind, session] = operation as Operation;
@@ -67,21 +70,24 @@ export function describeOperation(operation: unknown): unknown {
   return { [what]: incarnationOf(session) };
 }
 
-/** Results of a request other than a token. */
+/** The results of a request that gets no token. Tokens are positive. */
 const WAITS = 0;
 const EXPIRED = -1;
 const OTHER_PERMITS = -2;
 
-/** How many locks a session loses in one change. */
+/** The maximum number of locks in one END_SESSION operation. */
 const LOST_AT_ONCE = 256;
 
-/** For playing the log, which is no endless wait of its own: LockWaits reports those of the callers. */
+/**
+ * A signal that is never aborted. Passing it keeps the playback loop from being reported as an endless
+ * wait, since LockWaits already reports the callers' waits.
+ */
 const NEVER = new AbortController().signal;
 
 export class LockTable extends SlicedObject<Operation> implements SessionHolder {
   static readonly typeName: string = 'locks';
 
-  /** For change feeds: as if each lock were an object. */
+  /** Splits an operation by lock, so that change feeds can present each lock as a separate object. */
   static parts(operation: unknown): [lock: string, operation: unknown][] {
     OPERATIONS.check(operation);
     const [, , , locks] = operation as Operation;
@@ -93,11 +99,11 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   readonly #ended: EndedSessions;
   readonly #waits: LockWaits;
   #lines = new LockLines();
-  /** How many requests this thread has made. */
+  /** The number of requests that this thread has made. */
   #requests = 0;
-  /** Requests whose callers have gone: they may be in a line, or still get into one. */
+  /** Requests that no caller wants any more, by number. They may be queued, or may still reach the log. */
   readonly #abandoned = new Map<number, OwnRequest>();
-  /** The open locks of this thread, by name. */
+  /** This thread's open TangoLock objects, by name. */
   readonly #parts = new Map<string, WeakRef<object>>();
   readonly #forgotten = new FinalizationRegistry((name: string) => {
     if (this.#parts.get(name)?.deref() === undefined) this.#parts.delete(name);
@@ -111,7 +117,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     this.#waits = new LockWaits((look) => this.until(() => this.query(look), NEVER));
   }
 
-  /** See ObjectKeeper. */
+  /** Returns the TangoLock with this name, and creates it if necessary. See ObjectKeeper. */
   part<O extends object>(type: ObjectType<O>, name: string): O {
     const known = this.#parts.get(name)?.deref();
     if (known !== undefined) return known as O;
@@ -121,7 +127,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return part;
   }
 
-  /** The names of the locks that are held. */
+  /** Returns the names of the locks that are held. */
   held(): Iterable<string> {
     this.ready();
     return this.#lines.held();
@@ -205,8 +211,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   /**
-   * Appends a request in the name of a session that has ended, which tells the thread of the end. An
-   * abandoned request is given up in the log even if the view lacks it: it may still get there.
+   * Returns false if the operation need not be appended. Two kinds of operation are appended although they
+   * may change nothing: a request of an ended session, so that its thread learns of the end, and the
+   * GIVE_UP of an abandoned request, because that request may still reach the log.
    */
   protected override hasEffect(operation: Operation): boolean {
     if (operation[0] === END_SESSION) return true;
@@ -245,7 +252,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#lines.tokenOf(request) ?? WAITS;
   }
 
-  /** @internal Requests are small and end with their sessions, so they do not count. */
+  /** @internal Requests are small and end with their sessions, so they do not count as growth. */
   protected [GROWTH_OF](operation: Operation): number {
     OPERATIONS.check(operation);
     return operation[0] === REQUEST || operation[0] === TRY ? 0 : ALWAYS_ALLOWED;
@@ -304,14 +311,17 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  /** Called when the lock may have further holders. `above`: the last token that was known before. */
+  /** Wakes this thread's requests that now hold the lock. `above` is the last token before the change. */
   #tellHolders(lock: string, above?: number): void {
     for (const { session, number } of this.#lines.holders(lock, above)) {
       if (this.#sessions?.own.isOwn(session)) this.#waits.tell(number);
     }
   }
 
-  /** Whether the request is in the line, or even holds the lock, is not known, unless `error` says so. */
+  /**
+   * Withdraws a request after an error. The request may be queued or may even hold the lock, unless `error`
+   * shows that it was rejected.
+   */
   async #abandon(request: OwnRequest, error: unknown): Promise<void> {
     if (isFull(error) || (error as TangoError).code === 'ERR_INVALID_ARGUMENT') return;
     this.#abandoned.set(request.number, request);
@@ -338,16 +348,23 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
-  /** Leaves it to giveBack(). */
+  /** Handles a failed GIVE_UP by leaving the request for giveBack() to retry, unless the view is corrupt. */
   #giveUpLater(request: OwnRequest, error: unknown): void {
     if (isCorrupt(error)) this.#abandoned.delete(request.number);
     else this.#abandoned.set(request.number, request);
   }
 
-  /** undefined: the session that made the request has ended, whether the log says so yet or not. */
+  /**
+   * Creates the hold for a granted request. Returns undefined if the request's session has ended, even if
+   * the log does not show that yet.
+   */
   #holdOf(request: OwnRequest, token: number): LockHold | undefined {
     if (token === OTHER_PERMITS) {
-      throw invalid('permits', request.permits, 'as many as the lock has while it is in use');
+      throw invalid(
+        'permits',
+        request.permits,
+        'the number that the current holders of the lock use',
+      );
     }
     const own = this.#sessions?.own;
     if (token === EXPIRED || own?.isLive(request.session) !== true) return undefined;
@@ -365,11 +382,14 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   }
 
   #newRequest(lock: string, use: LockUse): OwnRequest {
-    // A read-only view has no sessions, and refuses the change.
+    // A read-only view has no sessions. It rejects the change later.
     return { session: this.#sessions?.take() ?? 0, number: ++this.#requests, lock, ...use };
   }
 
-  /** If a holder's thread has died, there is no need to wait until others notice. */
+  /**
+   * Returns the operation that ends a dead holder's session, if the lock is taken and has such a holder.
+   * This saves tryAcquire() from failing until another thread notices the death.
+   */
   #endOfDeadHolder(lock: string): Operation | undefined {
     this.ready(lock);
     if (this.#lines.isFree(lock)) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Requests that wait for their lock. A release wakes one of them, and other changes none: there may be
- * thousands.
+ * This thread's requests that wait for a lock. There may be thousands, so a release wakes only the new
+ * holder, and other changes wake none.
  */
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';
@@ -12,9 +12,12 @@ interface Waiter {
 }
 
 export class LockWaits extends PlayedWaits {
-  /** By the number of the request. */
+  /** The waiters, by request number. */
   readonly #waiting = new Map<number, Waiter>();
-  /** Resolves when there may be news of the request: look, and wait again. Rejects with ERR_ABORTED. */
+  /**
+   * Resolves when the request's state may have changed. The caller then checks it, and waits again if
+   * necessary. Rejects with ERR_ABORTED if `signal` is aborted.
+   */
   async next(request: number, signal: AbortSignal | undefined): Promise<void> {
     const endWait = beginWait(signal);
     const told = new Promise<void>((wake, fail) => {

@@ -33,7 +33,7 @@ locks.after.each(async () => {
   await logs.close();
 });
 
-/** Another thread that does what the order says; resolves with its first message. */
+/** Starts a worker that performs `what` on the lock, and resolves with its first message. */
 async function start(
   tango: Tango,
   what: LockOrder['what'],
@@ -68,7 +68,7 @@ locks('has one holder at a time, each with a greater token', async () => {
   assert.ok(first.isHeld);
   assert.is(await first.release(), true);
   assert.is(first.isHeld, false);
-  assert.is(await first.release(), false, 'twice is once');
+  assert.is(await first.release(), false, 'a second release has no effect');
   const second = await other.tryAcquire();
   assert.is(second?.token, 2);
   assert.is(lock.tryAcquireSync(), undefined);
@@ -76,7 +76,7 @@ locks('has one holder at a time, each with a greater token', async () => {
   assert.is(lock.tryAcquireSync()?.token, 3);
 });
 
-locks('is given on in the order in which it was asked for', async () => {
+locks('is granted in the order of the requests', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const clients = [await tango.lock('l'), await other.lock('l')];
@@ -127,7 +127,7 @@ locks('has as many holders as permits, each with a token of its own', async () =
   assert.equal((await late.tryAcquire())?.token, 5);
 });
 
-locks('passes on the permit of a thread that is killed, and no other', async () => {
+locks('frees only the permit of a killed thread', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l', { permits: 2 });
   const own = await lock.acquire();
@@ -141,7 +141,7 @@ locks('passes on the permit of a thread that is killed, and no other', async () 
   assert.is((await last).token, 4);
 });
 
-locks('has one number of permits while it is in use', async () => {
+locks('rejects a different number of permits while it is in use', async () => {
   const tango = await logs.open();
   for (const permits of [0, 1.5, 65_537, '2']) {
     assert.is(await codeOf(() => tango.lock('l', { permits } as never)), 'ERR_INVALID_ARGUMENT');
@@ -166,7 +166,7 @@ locks('is released at the end of a block', async () => {
   assert.is(lock.holder, undefined);
 });
 
-locks('leaves the line when the signal is raised', async () => {
+locks('withdraws a waiting request when its signal is aborted', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l');
   const first = await lock.acquire();
@@ -180,11 +180,11 @@ locks('leaves the line when the signal is raised', async () => {
   assert.is(lock.holder, undefined);
   const late = lock.acquire({ signal: stop.signal });
   assert.is(await codeOf(() => late), 'ERR_ABORTED', 'in the promise');
-  assert.is(lock.holder, undefined, 'what was asked with a signal that is raised is given up');
+  assert.is(lock.holder, undefined, 'an aborted request does not hold the lock');
   assert.is(await codeOf(() => lock.acquire({ signal: 5 } as never)), 'ERR_INVALID_ARGUMENT');
 });
 
-locks('is taken in a transaction with what that changes, or not at all', async () => {
+locks('is acquired atomically with the other changes of a transaction', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l');
   const map = await tango.map<string, number>('m');
@@ -206,7 +206,7 @@ locks('is taken in a transaction with what that changes, or not at all', async (
   assert.is(await codeOf(() => tango.transact(() => void lock.acquire())), 'ERR_UNSUPPORTED');
 });
 
-locks('excludes threads from each other', async () => {
+locks('provides mutual exclusion between threads', async () => {
   const tango = await logs.open();
   const shared = new SharedArrayBuffer(4);
   const rounds = 30;
@@ -216,24 +216,21 @@ locks('excludes threads from each other', async () => {
 });
 
 for (const how of ['killed', 'closed'] as const) {
-  locks(
-    `is freed when its holder is ${how}, for a thread that waits and one that tries`,
-    async () => {
-      const tango = await logs.open();
-      const lock = await tango.lock('l');
-      const { worker, first } = await start(tango, how === 'killed' ? 'hold' : 'close');
-      assert.is(first, 1);
-      if (how === 'killed') assert.is(await lock.tryAcquire(), undefined);
-      const waited = lock.acquire();
-      if (how === 'killed') await worker.terminate();
-      const hold = await within(LATEST_MS, 'the lock', waited);
-      assert.is(hold.token, 2);
-      await hold.release();
-    },
-  );
+  locks(`is freed when its holder is ${how}, and granted to a waiting thread`, async () => {
+    const tango = await logs.open();
+    const lock = await tango.lock('l');
+    const { worker, first } = await start(tango, how === 'killed' ? 'hold' : 'close');
+    assert.is(first, 1);
+    if (how === 'killed') assert.is(await lock.tryAcquire(), undefined);
+    const waited = lock.acquire();
+    if (how === 'killed') await worker.terminate();
+    const hold = await within(LATEST_MS, 'the lock', waited);
+    assert.is(hold.token, 2);
+    await hold.release();
+  });
 }
 
-locks('passes over a place in the line whose thread has died', async () => {
+locks('skips a waiting request whose thread has died', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l');
   const first = await lock.acquire();
@@ -253,7 +250,7 @@ locks('passes over a place in the line whose thread has died', async () => {
   assert.ok(hold.isHeld);
 });
 
-locks('is lost by a thread whose event loop stands, which is told and may ask again', async () => {
+locks('is lost by a stalled thread, which learns of it and can acquire it again', async () => {
   const tango = await logs.open({ sessionTimeoutMs: 200 });
   const lock = await tango.lock('l');
   const shared = new SharedArrayBuffer(4);
@@ -271,11 +268,11 @@ locks('is lost by a thread whose event loop stands, which is told and may ask ag
     for (const { operation } of updates)
       if (Object.hasOwn(operation as object, 'endSession')) ends++;
   }
-  // Once while it stood; at its end, if that was noticed already, another time.
+  // The session ends once during the stall, and again when the thread exits if that was already noticed.
   assert.ok(ends === 1 || ends === 2, `${ends} ends`);
 });
 
-locks('is as it was in history, in feeds, and from a checkpoint', async () => {
+locks('has the right holder in a snapshot and after a restore from a checkpoint', async () => {
   const tango = await logs.open();
   const lock = await tango.lock('l');
   const hold = await lock.acquire();
@@ -293,7 +290,7 @@ locks('is as it was in history, in feeds, and from a checkpoint', async () => {
   assert.is(await codeOf(() => before.acquire()), 'ERR_UNSUPPORTED');
 });
 
-locks('costs nothing once no client holds it, and its tokens grow all the same', async () => {
+locks('uses no object or stream per lock, and its tokens still increase', async () => {
   const tango = await logs.open({ link: 'direct' });
   const other = await logs.attach(tango);
   const first = await tango.lock('first');
@@ -318,7 +315,7 @@ locks('costs nothing once no client holds it, and its tokens grow all the same',
   assert.is((await late.lock('another')).holder?.token, 1, 'what is held stays as it is');
 });
 
-locks('has a feed of its own, and a name of its own', async () => {
+locks('has its own feed, and can share its name with another object', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('l');
   const [lock, other] = [await tango.lock('l'), await tango.lock('m')];
@@ -338,9 +335,9 @@ locks('has a feed of its own, and a name of its own', async () => {
 });
 
 const L = FIRST_OBJECT_ID;
-const UNKNOWN = new TangoError('ERR_TIMEOUT', 'not known what became of it');
+const UNKNOWN = new TangoError('ERR_TIMEOUT', 'the outcome is unknown');
 
-/** A lock in two clients; what the second one appends may be lost. */
+/** Opens one lock in two clients. A test can make the appends of the second client fail. */
 async function scripted() {
   const tango = await logs.open();
   const lock = await tango.lock('l');
@@ -365,7 +362,7 @@ locks('is not held by a request whose outcome is unknown', async () => {
   }
 });
 
-/** What a client has all its locks in. */
+/** Returns the object that stores all locks of a client. */
 function tableOf(tango: Tango): Promise<LockTable> {
   return tango.object(LockTable, keeperName(LockTable));
 }
@@ -375,7 +372,7 @@ async function sessionOf(tango: Tango, lock: TangoLock): Promise<number> {
   return [...(await tableOf(tango)).sessions()][0];
 }
 
-locks('what does not get out of the line at once does so later', async () => {
+locks('retries a failed withdrawal or release in the background', async () => {
   const { lock, client, same } = await scripted();
   const hold = await lock.acquire();
   const stop = new AbortController();
@@ -384,7 +381,7 @@ locks('what does not get out of the line at once does so later', async () => {
   client.refuseAppend(L, UNKNOWN);
   stop.abort();
   assert.is(await asked, 'ERR_ABORTED');
-  assert.is(lock.waiting, 1, 'no thread could say that it is gone');
+  assert.is(lock.waiting, 1, 'the withdrawal has failed');
   await hold.release();
   await within(LATEST_MS, 'it is free', freed(lock));
   for (const how of ['release', 'releaseSync'] as const) {
@@ -396,7 +393,7 @@ locks('what does not get out of the line at once does so later', async () => {
   }
 });
 
-locks('is lost in every object at once, once it is lost in one', async () => {
+locks('loses all locks of a session in one change', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const names = ['l', 'm', 'n'];
@@ -417,7 +414,7 @@ locks('is lost in every object at once, once it is lost in one', async () => {
   assert.is(ends.length, 1);
 });
 
-locks('is asked for again by a session that was ended meanwhile', async () => {
+locks('repeats a request whose session ended while it was in flight', async () => {
   const { tango, client, same } = await scripted();
   const script = logs.add(await attachScripted(tango.handle));
   for (const way of [() => same.tryAcquire(), () => same.tryAcquireSync(), () => same.acquire()]) {
@@ -432,7 +429,7 @@ locks('is asked for again by a session that was ended meanwhile', async () => {
   }
 });
 
-locks('is taken in a transaction from a dead thread, in the same change', async () => {
+locks('takes over from a dead holder within the commit of a transaction', async () => {
   const { tango, lock, client, same } = await scripted();
   const map = await tango.map<string, number>('m');
   const dead = 999 * 2 ** 20;
@@ -448,7 +445,7 @@ locks('is taken in a transaction from a dead thread, in the same change', async 
   assert.ok((await taken.hold)?.isHeld);
 });
 
-locks('does not wait with a view that is not to be trusted', async () => {
+locks('rejects waiting requests when the view fails', async () => {
   const { lock, client, same } = await scripted();
   await same.acquire();
   const asked = codeOf(() => lock.acquire());
@@ -458,7 +455,7 @@ locks('does not wait with a view that is not to be trusted', async () => {
 });
 
 locks(
-  'a hold may be disposed of after its log was closed; release() tells ERR_CLOSED',
+  'can be disposed of after the log is closed, while release() rejects with ERR_CLOSED',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
@@ -473,7 +470,7 @@ locks(
   },
 );
 
-locks('a release wakes one of those that wait, and another change none', async () => {
+locks('wakes one waiter per release, and none for other changes', async () => {
   const WAITING = 200;
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');

@@ -25,16 +25,17 @@ export interface LockOptions extends ObjectOptions {
 const PERMITS_MAX = 65_536;
 
 /**
- * A lock that threads acquire in the order of their requests, with fencing tokens. Open it with {@link
- * Tango.lock}. It has one holder at a time, or up to `permits` holders. It is not reentrant: a thread that
- * acquires it twice waits for itself. See docs/guides/sessions.md.
+ * A lock that threads acquire in the order of their requests, with fencing tokens. Open it with
+ * {@link Tango.lock}. It has one holder at a time, or up to `permits` holders. It is not reentrant: a
+ * thread that acquires it twice waits for itself. See docs/guides/sessions.md.
  *
  * When a thread closes the log, dies, or blocks its event loop for `sessionTimeoutMs`, its locks are
  * released and its waiting requests are removed. Any other thread that uses locks does this.
  *
  * An unused lock costs nothing and need not be dropped, so you can have one per order, user or file. Every
- * operation is O(1). In a transaction, any read of a lock conflicts with every change of that lock. {@link
- * TangoObject} lists the errors that every object can throw.
+ * operation is O(1); a checkpoint and the end of a session are O(n) in the requests for all locks. In a
+ * transaction, any read of a lock conflicts with every change of that lock. {@link TangoObject} lists the
+ * errors that every object can throw.
  */
 export class TangoLock {
   static readonly typeName: string = 'lock';
@@ -65,7 +66,7 @@ export class TangoLock {
   }
 
   /**
-   * The current holder, or `undefined` if nobody holds the lock. With several permits, it is the earliest
+   * The current holder, or `undefined` if the lock is not held. With several permits, it is the earliest
    * of the holders. It is linearizable, like every read.
    */
   get holder(): LockHolder | undefined {

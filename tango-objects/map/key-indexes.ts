@@ -1,6 +1,7 @@
 /**
- * Secondary indexes of a map: they find keys by what functions return for their values. They exist only in
- * the view, are rebuilt from its entries, and follow every change, including those on trial.
+ * The secondary indexes of a map, which find keys by a function of their values. Indexes exist only in the
+ * view, never in the log. They are rebuilt from the entries and track every change, including speculative
+ * changes.
  */
 import { invalid } from '../../common/arguments.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/trials.ts';
@@ -10,7 +11,7 @@ import { type Filed, type KeyOrder, MapIndex, placesOf } from './map-index.ts';
 import type { IndexDefinition } from './map-options.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
-/** Each change is made here, and taken back here, AFTER that was done in the entries. */
+/** All indexes of one map. Apply or roll back each change here AFTER doing so in the map's entries. */
 export class KeyIndexes<K, V> {
   readonly #names: readonly string[];
   readonly #definitions: readonly IndexDefinition<K, V>[];
@@ -19,10 +20,10 @@ export class KeyIndexes<K, V> {
   #indexes: readonly MapIndex<K>[] = [];
   #filed = new GrowingMap<KeyId, Filed<K>>();
   #nextOrder = 0;
-  /** Undoes the changes made on trial, the last one first; undefined: nothing is on trial. */
+  /** The undo steps for speculative changes, to be run in reverse. Undefined outside speculation. */
   #undo: (() => void)[] | undefined;
 
-  /** `compare`: the order of keys; undefined: the order in which they were first set. */
+  /** @param compare The order of the map's keys. The default is insertion order. */
   constructor(
     definitions: Readonly<Record<string, IndexDefinition<K, V>>>,
     entries: VersionedEntries<K, unknown>,
@@ -38,7 +39,7 @@ export class KeyIndexes<K, V> {
     this.clear();
   }
 
-  /** `value` returns the key's value, and may throw. */
+  /** Indexes a new or changed entry. `value` returns the entry's value, and may throw. */
   set(key: K, value: () => V): void {
     const id = keyIdOf(key);
     const known = this.#filed.get(id);
@@ -46,7 +47,7 @@ export class KeyIndexes<K, V> {
     this.#put(id, { key: known?.key ?? key, order: known?.order ?? this.#nextOrder++, places });
   }
 
-  /** The key has another deadline. */
+  /** Updates the indexes after the key's deadline has changed. */
   touch(key: K): void {
     const id = keyIdOf(key);
     this.#put(id, this.#filed.get(id));
@@ -67,7 +68,7 @@ export class KeyIndexes<K, V> {
     });
   }
 
-  /** Throws ERR_INVALID_ARGUMENT without such an index. */
+  /** Returns the index with this name. Throws ERR_INVALID_ARGUMENT if there is no such index. */
   named(name: string): MapIndex<K> {
     const i = this.#names.indexOf(name);
     if (i < 0) {
@@ -77,7 +78,7 @@ export class KeyIndexes<K, V> {
     return this.#indexes[i];
   }
 
-  /** What follows is on trial until the returned function, which must be called only once, takes it back. */
+  /** Makes the following changes speculative. Returns a function that rolls them back; call it only once. */
   tryOut(): Undo {
     const undo: (() => void)[] = [];
     const before = this.#undo;
@@ -97,7 +98,7 @@ export class KeyIndexes<K, V> {
     );
   }
 
-  /** undefined: removes the key. */
+  /** Replaces a key's record in all indexes, or removes the key if `filed` is undefined. */
   #put(id: KeyId, filed: Filed<K> | undefined): void {
     const before = this.#filed.get(id);
     for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(id, before, filed);

@@ -101,10 +101,8 @@ export function checkRange(what: string, options: KeyRange = WHOLE): KeyRange {
   checkKeys(what, options, RANGE_OPTIONS);
   const range: { -readonly [Name in keyof KeyRange]: KeyRange[Name] } = {};
   const { gte, gt, lte, lt, prefix, reverse, offset, limit, index } = options;
-  if (gte !== undefined && gt !== undefined)
-    throw invalid('gt', gt, 'undefined when gte is given');
-  if (lte !== undefined && lt !== undefined)
-    throw invalid('lt', lt, 'undefined when lte is given');
+  if (gte !== undefined && gt !== undefined) throw invalid('gt', gt, 'undefined when gte is given');
+  if (lte !== undefined && lt !== undefined) throw invalid('lt', lt, 'undefined when lte is given');
   const isPrefix = typeof prefix === 'string' || Array.isArray(prefix);
   if (prefix !== undefined && !isPrefix && !types.isUint8Array(prefix)) {
     throw invalid('prefix', prefix, 'a string, a Uint8Array or an array');

@@ -1,7 +1,9 @@
 /**
- * Deletes the entries of a map that are due (docs/guides/expiry.md). Only the log makes an entry expire: a
- * thread that finds one due appends EXPIRE. It does so in a transaction that has read the key, so that an
- * EXPIRE that comes too late is aborted, and neither feeds nor other transactions hear of it.
+ * Deletes map entries whose deadlines have passed (docs/guides/expiry.md). Such an entry is "due". It has
+ * "expired" only once an EXPIRE operation is in the log, so all threads agree regardless of their clocks.
+ *
+ * A thread that finds a due entry appends EXPIRE in a transaction that has read the key. If the key was
+ * changed in the meantime, that transaction aborts, and neither feeds nor other transactions see it.
  */
 import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
@@ -11,7 +13,7 @@ import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
 import { EXPIRE, type Operation } from './map-operation.ts';
 import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
-/** What one transaction in the background deletes. */
+/** Limits for the keys that one background transaction (a "slice") deletes. */
 const SLICE_KEYS_MAX = 128;
 const SLICE_BYTES_MAX = 8192;
 
@@ -31,12 +33,15 @@ export class MapExpiry<K> implements Swept {
   readonly id: Swept['id'];
   readonly object: unknown;
   readonly time: ObjectTime;
-  /** The writer of the last sweep that was played since this thread's last look. No part of the state. */
+  /**
+   * The thread whose sweep was most recently applied, if any was since this thread's last check. It is not
+   * part of the replicated state.
+   */
   sweeper: number | undefined;
   readonly #map: ExpiringMap<K>;
-  /** What reads have found due, and is not in the log yet. */
+  /** The entries that reads have found due, and whose EXPIRE is not in the log yet. */
   readonly #found = new Map<KeyId, DueEntry<K>>();
-  /** Fewer in a log with such small entries that a full slice exceeds a transaction. */
+  /** Halved whenever a slice is too large for a transaction, which happens if log entries are small. */
   #sliceKeysMax = SLICE_KEYS_MAX;
   #isSending = false;
   #isWatched = false;
@@ -48,7 +53,9 @@ export class MapExpiry<K> implements Swept {
     this.#map = map;
   }
 
-  /** The map has a deadline, or is about to get one. */
+  /**
+   * Registers the map with the thread's sweep timer. Called when the map has or is about to get a deadline.
+   */
   watch(): void {
     if (this.#isWatched) return;
     this.#isWatched = true;
@@ -60,7 +67,7 @@ export class MapExpiry<K> implements Swept {
     return this.#isWatched;
   }
 
-  /** Whether the view has the key, and it is due. What was found due stays so if the clock is set back. */
+  /** Returns true if the key exists and is due. A key that was found due stays due if the clock goes back. */
   isDue(key: K): boolean {
     const deadline = this.#map.entries.deadline(key);
     if (deadline === NEVER) return false;
@@ -68,30 +75,37 @@ export class MapExpiry<K> implements Swept {
     return this.#found.size > 0 && this.#found.get(keyIdOf(key))?.[1] === deadline;
   }
 
-  /** AFTER ready(key), and BEFORE a read: expires the key if it is due. True: it counts as absent. */
+  /**
+   * Returns true if the key is due and must be treated as absent, and starts expiring it. Call it AFTER
+   * ready(key) and BEFORE reading the entry.
+   */
   hides(key: K): boolean {
     if (!this.isDue(key)) return false;
     this.expire([[key, this.#map.entries.deadline(key)]]);
     if (this.time.body !== undefined) return true;
-    // A renewal may have come first in the log.
+    // Check again, because a renewal may have reached the log before the EXPIRE.
     this.#map.ready(key);
     return this.isDue(key);
   }
 
   /**
-   * A read has left out these entries. `areMore`: it leaves out others, too many to name. Then a body's
-   * commit counts as a change of every key, so that none commits that has seen one of them.
+   * Expires the entries that a read has skipped: within the current transaction if there is one, and
+   * otherwise in the background.
+   *
+   * @param areMore True if the read skipped more entries than `due` lists. The transaction then counts as a
+   *   change of every key, so that no transaction that saw one of those entries can commit after it.
    */
   expire(due: readonly DueEntry<K>[], areMore = false): void {
     const { body } = this.time;
     if (body !== undefined && !body.isInPart) return this.#delete(due, areMore);
-    // The caller may change its keys afterwards.
+    // Copy the keys, because the caller may modify them later.
     const own = due.map(([key, deadline]): DueEntry<K> => [throughLog(key) as K, deadline]);
     if (body === undefined) {
       for (const one of own) this.#found.set(keyIdOf(one[0]), one);
       return this.#send();
     }
-    // The part may be read-only, or be taken back: the body around it has seen the absence all the same.
+    // This is a nested transaction, which may be read-only or be rolled back. The outer transaction has
+    // seen the entries as absent either way, so repeat the deletion at its end.
     body.atEnd(() => this.#delete(own, areMore));
     this.#delete(own, areMore);
   }
@@ -114,14 +128,17 @@ export class MapExpiry<K> implements Swept {
     return keys.length > 0;
   }
 
-  /** The thread that swept last goes on, and another one takes over only after a look without a sweep. */
+  /**
+   * Returns true if another thread is sweeping. The thread that swept last continues; another thread takes
+   * over only after a check that finds no sweep since the previous check.
+   */
   #givesWay(): boolean {
     const { sweeper } = this;
     this.sweeper = undefined;
     return sweeper !== undefined && sweeper !== this.#map.binding.writer;
   }
 
-  /** One transaction at a time: what is found meanwhile shares the next one. */
+  /** Sends the entries in #found, one transaction at a time. Entries found meanwhile go in the next one. */
   #send(): void {
     if (this.#isSending || this.#found.size === 0) return;
     this.#isSending = true;
@@ -131,14 +148,17 @@ export class MapExpiry<K> implements Swept {
     };
     this.time.inBackground(slice, (error) => {
       this.#isSending = false;
-      // A read does not fail because the log takes no changes. The sweep tries again.
+      // Ignore the error: a read must not fail because the log rejects changes. The sweep will retry.
       if (error !== undefined) this.#found.clear();
       for (const [key] of sent) this.#found.delete(keyIdOf(key));
       this.#send();
     });
   }
 
-  /** In the body of the application. */
+  /**
+   * Expires entries as part of the application's transaction. With `isWhole`, the last operation is
+   * recorded as a change of the whole map.
+   */
   #delete(due: readonly DueEntry<K>[], isWhole: boolean): void {
     if (this.time.isReadOnly) return;
     const { entries, ready, writeSync } = this.#map;
@@ -150,12 +170,15 @@ export class MapExpiry<K> implements Swept {
     }
   }
 
-  /** A body of its own. Deletes the first of these entries, and returns those that it has dealt with. */
+  /**
+   * The function of a background transaction. Expires one slice of `due`, and returns the entries of that
+   * slice.
+   */
   #deleteSlice(due: Iterable<DueEntry<K>>, sweeper?: number): DueEntry<K>[] {
     const { entries, ready, writeSync } = this.#map;
     const slice: DueEntry<K>[] = [];
     let bytes = 0;
-    // All reads BEFORE the first change, so that nothing has to be made on trial.
+    // Do all reads BEFORE the first change, so that no change has to be applied speculatively.
     for (const one of due) {
       ready(one[0]);
       bytes += String(keyIdOf(one[0])).length;

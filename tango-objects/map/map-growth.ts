@@ -25,7 +25,9 @@ import {
 } from './map-operation.ts';
 import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
-/** The sizes that depend on where a map stores its values. `kept`: what the view has for the key. */
+/**
+ * Size estimates that depend on where a map stores its values. `kept` is what the view stores for the key.
+ */
 export interface EntrySizes {
   added(key: unknown, value: unknown, deadline: number): number;
   removed(key: unknown, kept: Kept, deadline: number): number;
@@ -39,8 +41,10 @@ export const IN_MEMORY_SIZES: EntrySizes = {
 };
 
 /**
- * `read` returns the operation that stored a value, or undefined if it was trimmed. Then a removal counts
- * only the entry, and an overwrite is assumed to keep the size.
+ * Returns the size estimates for a map whose values are in the log.
+ *
+ * @param read Returns the operation that stored a value, or undefined if it was trimmed. In that case a
+ *   removal counts only the entry, and an overwrite is assumed to leave the size unchanged.
  */
 export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined): EntrySizes {
   const valueSize = (key: unknown, value: unknown) => logValueSize(key, [SET, key, value]);
@@ -58,7 +62,10 @@ export function inLogSizes(read: (kept: Kept) => Operation<unknown> | undefined)
   };
 }
 
-/** An overwrite compares only the values: renewing or adding a deadline never counts as growth. */
+/**
+ * Estimates by how many bytes an operation grows the map's state. An overwrite compares only the values, so
+ * renewing or adding a deadline never counts as growth.
+ */
 export function mapGrowth<K>(
   operation: Operation<K>,
   entries: VersionedEntries<K, Kept>,
@@ -88,7 +95,10 @@ export function mapGrowth<K>(
   }
 }
 
-/** `entries.earliest` may belong to a removed entry. due() corrects it when it finds nothing. */
+/**
+ * Returns the earliest deadline in the map. `entries.earliest` may belong to a removed entry, and due()
+ * corrects it when it finds nothing, so this loops until the value is exact.
+ */
 export function nextDeadline<K>(entries: VersionedEntries<K, Kept>): number {
   for (let deadline = entries.earliest; ; ) {
     if (deadline === NEVER || entries.due(deadline, 1).length > 0) return deadline;
@@ -98,7 +108,7 @@ export function nextDeadline<K>(entries: VersionedEntries<K, Kept>): number {
   }
 }
 
-/** Up to `count` keys that are due at `now`, each with the operation that expires it. */
+/** Returns up to `count` keys that are due at `now`, each with the operation that expires it. */
 export function dueOperations<K>(
   entries: VersionedEntries<K, Kept>,
   now: number,

@@ -1,4 +1,7 @@
-/** One secondary index of a map: its keys by their values in the index and, once asked for, in that order. */
+/**
+ * One secondary index of a map: a hash table from index values to keys. The first range query also builds a
+ * sorted tree, which is maintained from then on.
+ */
 
 import { invalid, show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -11,19 +14,19 @@ import type { IndexDefinition } from './map-options.ts';
 import type { RowShape } from './range-cursor.ts';
 import type { VersionedEntries } from './versioned-entries.ts';
 
-/** An entry's values in an index, encoded, or what the function of the index threw. */
+/** An entry's encoded values in one index, or the error that the index function threw. */
 export type Places = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
 /** What the indexes store about one key of the map. */
 export interface Filed<K> {
   readonly key: K;
-  /** The position among the keys, in the order in which they were first set. */
+  /** The key's position in insertion order. */
   readonly order: number;
-  /** For each index of the map. */
+  /** The entry's index values, with one element per index of the map. */
   readonly places: readonly Places[];
 }
 
-/** What an ordered index has for each value of each entry. */
+/** A key of the sorted tree. There is one row for each index value of each entry. */
 interface Row<K> extends Omit<Filed<K>, 'places'> {
   readonly value: unknown;
 }
@@ -38,10 +41,10 @@ export const INDEX_ROWS: RowShape = {
   key: ({ key }: Row<unknown>) => key,
 };
 
-/** Where an index has the keys for which its function threw. No other place is empty. */
+/** The index value for entries whose index function threw. No real value encodes to the empty string. */
 const FAILED = '';
 
-/** `value` returns the key's value, and may throw. */
+/** Runs an index function and encodes its results. `value` returns the entry's value, and may throw. */
 export function placesOf<K, V>(index: IndexDefinition<K, V>, key: K, value: () => V): Places {
   try {
     if (typeof index === 'function') {
@@ -49,7 +52,7 @@ export function placesOf<K, V>(index: IndexDefinition<K, V>, key: K, value: () =
       return found === undefined ? undefined : encodeKey(found);
     }
     const all = index.each(value(), key) ?? [];
-    // A string would be filed under each of its characters.
+    // Reject a string, which would otherwise be indexed under each of its characters.
     if (typeof all !== 'object') throw invalid('each()', all, 'an array or another collection');
     return [...all].filter((one) => one !== undefined).map(encodeKey);
   } catch (cause) {
@@ -59,12 +62,15 @@ export function placesOf<K, V>(index: IndexDefinition<K, V>, key: K, value: () =
 
 export class MapIndex<K> {
   readonly #name: string;
-  /** Among the indexes of the map. */
+  /** This index's position among the map's indexes, and so in Filed.places. */
   readonly #number: number;
   readonly #order: KeyOrder<K>;
   readonly #entries: VersionedEntries<K, unknown>;
   readonly #byPlace = new GrowingMap<ObjectKey, GrowingMap<KeyId, Filed<K>>>();
-  /** With the values and deadlines of the map, so that a range needs nothing else. undefined: not made. */
+  /**
+   * The sorted tree, or undefined until a range needs it. It also holds the entries' values and deadlines,
+   * so that a range reads nothing else.
+   */
   #ordered: SortedEntries<Row<K>, unknown> | undefined;
 
   constructor(
@@ -79,11 +85,14 @@ export class MapIndex<K> {
     this.#entries = entries;
   }
 
-  /** AFTER the entry was changed in the map. undefined: it was absent, or is now. */
+  /**
+   * Updates the index AFTER an entry has changed in the map. `before` is undefined for a new key, and
+   * `filed` is undefined for a deleted key.
+   */
   replace(id: KeyId, before: Filed<K> | undefined, filed: Filed<K> | undefined): void {
     const old = this.#placesOf(before);
     const places = this.#placesOf(filed);
-    // Most changes leave most values of an index as they are.
+    // Remove only the index values that changed. Most changes leave most of them alone.
     for (let i = 0; i < old.length; i++)
       if (old[i] !== places[i]) this.#remove(id, before!, old[i]);
     for (let i = 0; i < places.length; i++) this.#add(id, filed!, places[i]);
@@ -95,7 +104,7 @@ export class MapIndex<K> {
     others.set(id, filed);
     if (this.#ordered === undefined) return;
     const value = orderedValue(place);
-    // The next range says what is wrong.
+    // If the value cannot be ordered, drop the tree. The next range rebuilds it and reports the error.
     if (value === undefined) this.#ordered = undefined;
     else this.#setRow(this.#ordered, rowOf(value, filed));
   }
@@ -107,7 +116,10 @@ export class MapIndex<K> {
     this.#ordered?.delete(rowOf(orderedValue(place), filed));
   }
 
-  /** In the order of the map. Throws ERR_INVALID_ARGUMENT if the function threw for some key. */
+  /**
+   * Returns the keys that have an index value, in the map's order. Throws ERR_INVALID_ARGUMENT if the index
+   * function threw for any entry.
+   */
   find(value: unknown): K[] {
     this.#checkFailures();
     if (value === undefined) return [];
@@ -115,7 +127,10 @@ export class MapIndex<K> {
     return found.sort(this.#order).map(({ key }) => key);
   }
 
-  /** O(n log n) the first time. Throws as find(), and also for a value that has no order. */
+  /**
+   * Returns the sorted tree, and builds it in O(n log n) on first use. Throws like find(), and also if an
+   * index value cannot be ordered.
+   */
   ordered(): SortedEntries<Row<K>, unknown> {
     if (this.#ordered !== undefined) return this.#ordered;
     this.#checkFailures();
@@ -123,7 +138,7 @@ export class MapIndex<K> {
     for (const [place, there] of this.#byPlace) {
       const value = orderedValue(place);
       for (const [, filed] of there) {
-        if (value === undefined) throw this.#error('a value of an index has no order', filed);
+        if (value === undefined) throw this.#error('an index value cannot be sorted', filed);
         rows.push(rowOf(value, filed));
       }
     }
@@ -147,7 +162,7 @@ export class MapIndex<K> {
   #checkFailures(): void {
     for (const [, filed] of this.#byPlace.get(FAILED) ?? []) {
       const failure = filed.places[this.#number] as { cause: unknown };
-      throw this.#error('the function of an index threw an error', filed, failure);
+      throw this.#error('an index function threw an error', filed, failure);
     }
   }
 
@@ -161,7 +176,7 @@ function rowOf<K>(value: unknown, { key, order }: Filed<K>): Row<K> {
   return { value, key, order };
 }
 
-/** undefined: there is no value that a sorted map would take as a key. */
+/** Decodes an index value for the sorted tree. Returns undefined if it is not a valid sorted-map key. */
 function orderedValue(place: ObjectKey): unknown {
   try {
     return place === FAILED ? undefined : orderedKey(decodeKey(place));

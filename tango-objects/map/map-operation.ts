@@ -1,4 +1,4 @@
-/** What changes to maps look like in the log. */
+/** The format of map operations in the log. */
 
 import { invalid } from '../../common/arguments.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -7,7 +7,7 @@ import type { MapChange } from '../base/change-types.ts';
 import type { KeyRange } from './key-range.ts';
 import { NEVER, TIMELESS } from './versioned-entries.ts';
 
-/** What a change does. */
+/** Operation codes, as stored in the log. The `_UNTIL` variants carry a deadline. */
 export const SET = 0;
 export const SET_IF_ABSENT = 1;
 export const SET_IF_VERSION = 2;
@@ -36,10 +36,10 @@ export const MAP_OPERATIONS = new OperationTable('map', {
   [CLEAR_RANGE]: 3,
 });
 
-/** The options of a range that CLEAR_RANGE may store. */
+/** The range options that a CLEAR_RANGE operation may contain. */
 export const RANGE_FIELDS = ['gte', 'gt', 'lte', 'lt', 'prefix', 'reverse', 'offset', 'limit'];
 
-/** Lists, not objects with named fields: they are encoded and decoded several times faster. */
+/** Operations are arrays rather than objects, because arrays encode and decode several times faster. */
 export type Operation<K> =
   | readonly [typeof SET | typeof SET_IF_ABSENT, key: K, value: Kept]
   | readonly [typeof SET_IF_VERSION, key: K, value: Kept, version: number | undefined]
@@ -58,13 +58,21 @@ export type Operation<K> =
   | Expire<K>
   | ClearRange;
 
-/** Deletes the key if it still has this deadline. `sweeper`: the writer, if no read has asked for it. */
+/**
+ * Deletes the key if it still has this deadline. `sweeper` identifies the thread that swept it, and is
+ * undefined if a read caused the expiry.
+ */
 type Expire<K> = readonly [typeof EXPIRE, key: K, deadline: number, sweeper?: number | undefined];
 
-/** `now`: the caller's time, since offset and limit do not count what is due. */
+/**
+ * Deletes a range. `now` is the caller's time, because offset and limit do not count entries that are due.
+ */
 export type ClearRange = readonly [typeof CLEAR_RANGE, range: KeyRange, now: number];
 
-/** A map that keeps places finds the value here as well, instead of at the place that the numbers name. */
+/**
+ * Copies a value of a TangoLogMap to the end of the log, so that its old entry can be trimmed. The three
+ * numbers identify the old location.
+ */
 export type Relocate<K> = readonly [
   typeof RELOCATE,
   key: K,
@@ -75,12 +83,12 @@ export type Relocate<K> = readonly [
 ];
 
 /**
- * A value as the view has it. With a codec it is bytes, so that all views are equal, whether they have the
- * codec or not. Or it is the place of the value in the log.
+ * A value as the view stores it. With a codec it is the encoded bytes, so that all views are identical
+ * whether or not they have the codec. In a TangoLogMap it is the value's location in the log.
  */
 export type Kept = unknown;
 
-/** For change feeds. */
+/** Converts a stored operation into the form that change feeds report. */
 export function describeOperation(operation: Operation<unknown>): MapChange {
   MAP_OPERATIONS.check(operation);
   const [, key, value] = operation;
@@ -112,12 +120,12 @@ export function describeOperation(operation: Operation<unknown>): MapChange {
   }
 }
 
-/** Throws ERR_INVALID_ARGUMENT for a version that versionOf() cannot have returned for a key in the log. */
+/** Throws ERR_INVALID_ARGUMENT unless versionOf() could have returned `version` for a committed key. */
 export function checkVersion(version: unknown): void {
   if (version === undefined) return;
-  // The transaction under way may have set the key itself.
+  // ON_TRIAL is the version of a key that the current transaction has set.
   if (Number.isSafeInteger(version) && Number(version) >= 0 && version !== ON_TRIAL) return;
-  throw invalid('version', version, 'what versionOf() returned for a key that is in the log');
+  throw invalid('version', version, 'a result of versionOf() for a committed key');
 }
 
 /** Builds the operation that sets a key. `deadline` is NEVER for an entry that does not expire. */

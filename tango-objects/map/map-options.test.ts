@@ -1,4 +1,4 @@
-/** Secondary indexes and codecs of maps, by two clients on one thread that take turns. */
+/** Tests the secondary indexes and codecs of maps, with two clients on one thread. */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -31,7 +31,7 @@ async function twoMaps(of: MapOptions<unknown, Person> = BY_CITY) {
   return { tango, other, map, same };
 }
 
-options('entries are found by what the function makes of their values', async () => {
+options('finds entries by their index values', async () => {
   const { map, same } = await twoMaps();
   map.setSync('ann', { city: 'Ulm', age: 30 });
   map.setSync({ id: 2 }, { city: 'Rome', age: 30 });
@@ -45,7 +45,7 @@ options('entries are found by what the function makes of their values', async ()
   ]);
   assert.equal(keys('byAge', 30), ['ann', { id: 2 }]);
   assert.equal(keys('byCity', 'Oslo'), []);
-  assert.equal(keys('byCity', undefined), [], 'dan is found by nothing');
+  assert.equal(keys('byCity', undefined), [], 'dan is not indexed');
   map.setSync({ id: 2 }, { city: 'Ulm', age: 31 });
   assert.equal(keys('byCity', 'Ulm'), ['ann', { id: 2 }, 'cid'], 'in the order of the map');
   assert.equal([keys('byCity', 'Rome'), keys('byAge', 30)], [[], ['ann']]);
@@ -57,7 +57,7 @@ options('entries are found by what the function makes of their values', async ()
   assert.equal(keys('byCity', 'Ulm'), []);
 });
 
-options('what is found by is equal as keys are', async () => {
+options('compares index values like keys', async () => {
   const { map, same } = await twoMaps();
   const cities = [1, '1', 1n, Number.NaN, null, new Date(1), { a: [1] }, '__proto__', true];
   for (const [key, city] of cities.entries()) map.setSync(key, { city, age: 1 });
@@ -68,33 +68,36 @@ options('what is found by is equal as keys are', async () => {
   assert.equal(same.find('byCity', 0)[0][0], 'zero');
 });
 
-options('a transaction finds its own changes, and they are gone if it throws', async () => {
-  const { tango, map, same } = await twoMaps();
-  map.setSync('ann', { city: 'Ulm', age: 30 });
-  map.setSync('bob', { city: 'Ulm', age: 30 });
-  const keys = (one: typeof map, value: unknown): unknown[] =>
-    one.find('byCity', value).map(([key]) => key);
-  const body = (): void => {
-    map.setSync('ann', { city: 'Rome', age: 30 });
-    map.setSync('cid', { city: 'Ulm', age: 30 });
-    assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['bob', 'cid'], ['ann']]);
-    map.deleteSync('bob');
-    map.deleteSync('cid');
-    assert.equal([keys(map, 'Ulm'), map.find('byAge', 30).length], [[], 1]);
-    map.setSync('bob', { city: 'Rome', age: 30 });
-    assert.equal(keys(map, 'Rome'), ['ann', 'bob']);
-  };
-  const throwing = (): void => {
-    body();
-    throw new Error('thrown by the body');
-  };
-  assert.throws(() => tango.transactSync(throwing), /thrown by the body/);
-  assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['ann', 'bob'], []]);
-  tango.transactSync(body);
-  for (const one of [map, same]) {
-    assert.equal([keys(one, 'Ulm'), keys(one, 'Rome')], [[], ['ann', 'bob']]);
-  }
-});
+options(
+  'finds the changes of the current transaction, and rolls them back if it throws',
+  async () => {
+    const { tango, map, same } = await twoMaps();
+    map.setSync('ann', { city: 'Ulm', age: 30 });
+    map.setSync('bob', { city: 'Ulm', age: 30 });
+    const keys = (one: typeof map, value: unknown): unknown[] =>
+      one.find('byCity', value).map(([key]) => key);
+    const body = (): void => {
+      map.setSync('ann', { city: 'Rome', age: 30 });
+      map.setSync('cid', { city: 'Ulm', age: 30 });
+      assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['bob', 'cid'], ['ann']]);
+      map.deleteSync('bob');
+      map.deleteSync('cid');
+      assert.equal([keys(map, 'Ulm'), map.find('byAge', 30).length], [[], 1]);
+      map.setSync('bob', { city: 'Rome', age: 30 });
+      assert.equal(keys(map, 'Rome'), ['ann', 'bob']);
+    };
+    const throwing = (): void => {
+      body();
+      throw new Error('thrown by the body');
+    };
+    assert.throws(() => tango.transactSync(throwing), /thrown by the body/);
+    assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['ann', 'bob'], []]);
+    tango.transactSync(body);
+    for (const one of [map, same]) {
+      assert.equal([keys(one, 'Ulm'), keys(one, 'Rome')], [[], ['ann', 'bob']]);
+    }
+  },
+);
 
 options('find conflicts with every change of the map', async () => {
   const { tango, map, same } = await twoMaps();
@@ -115,7 +118,7 @@ options('find conflicts with every change of the map', async () => {
   }
 });
 
-options('an index that is not there is refused, and so are wrong options', async () => {
+options('rejects an unknown index and invalid options', async () => {
   const { tango, map } = await twoMaps();
   assert.is(await codeOf(() => map.find('bycity', 'Ulm')), 'ERR_INVALID_ARGUMENT');
   const plain = await tango.map('plain');
@@ -133,7 +136,7 @@ options('an index that is not there is refused, and so are wrong options', async
   }
 });
 
-options('a codec that contains itself is the same when the map is opened again', async () => {
+options('accepts an equal cyclic codec when the map is opened again', async () => {
   const tango = await logs.open();
   const codec = (name: string) => {
     const own = { name, encode: (text: string) => Buffer.from(text), decode: String, self: {} };
@@ -146,11 +149,11 @@ options('a codec that contains itself is the same when the map is opened again',
   assert.is(await codeOf(other), 'ERR_INVALID_ARGUMENT');
 });
 
-options('a function that throws is told by find, and fails nothing else', async () => {
+options('reports an error of an index function from find() and keeps the map usable', async () => {
   const { map, same } = await twoMaps();
   map.setSync('ann', { city: 'Ulm', age: 30 });
   map.setSync('bad', null as unknown as Person);
-  assert.is(map.size, 2, 'the view goes on');
+  assert.is(map.size, 2, 'the map still works');
   for (const index of ['byCity', 'byAge']) {
     try {
       assert.unreachable(String(same.find(index, 'Ulm')));
@@ -163,7 +166,7 @@ options('a function that throws is told by find, and fails nothing else', async 
   }
 });
 
-options('an entry whose function no longer throws is found again', async () => {
+options('recovers once the index function no longer throws for any entry', async () => {
   const { tango, map } = await twoMaps();
   map.setSync('bad', null as unknown as Person);
   assert.is(await codeOf(() => map.find('byCity', 'Ulm')), 'ERR_INVALID_ARGUMENT');
@@ -176,7 +179,7 @@ options('an entry whose function no longer throws is found again', async () => {
   assert.is(map.find('byCity', 'Ulm').length, 1);
 });
 
-options('indexes are made anew from a checkpoint, in the order of the map', async () => {
+options('rebuilds indexes from a checkpoint, in the order of the map', async () => {
   const { tango, map } = await twoMaps();
   for (const key of ['c', 'a', 'b']) map.setSync(key, { city: 'Ulm', age: 1 });
   map.setSync('a', { city: 'Rome', age: 1 });
@@ -196,7 +199,7 @@ options('indexes are made anew from a checkpoint, in the order of the map', asyn
   assert.equal([...without], [...map], 'indexes are the thread’s own');
 });
 
-options('a sorted map finds in the order of its keys', async () => {
+options('returns the matches of a sorted map in key order', async () => {
   const tango = await logs.open();
   const map = await tango.sortedMap<number, Person>('map', {
     indexes: { byCity: ({ city }, key) => [city, key % 2] },
@@ -208,13 +211,13 @@ options('a sorted map finds in the order of its keys', async () => {
   );
 });
 
-/** Bytes that say in which thread they were made; a value is of one number. */
+/** A codec that stores a number in two bytes. */
 const HALVES = {
   encode: (value: number) => Buffer.of(value >> 8, value & 255),
   decode: (bytes: Uint8Array) => bytes[0] * 256 + bytes[1],
 };
 
-options('with a codec, values are bytes in the log and in checkpoints', async () => {
+options('stores values as bytes in the log and in checkpoints if there is a codec', async () => {
   const tango = await logs.open();
   const codec = { codec: HALVES, indexes: { byHalf: (value: number) => value >> 8 } };
   const map = await tango.map<string, number>('map', codec);
@@ -240,7 +243,7 @@ options('with a codec, values are bytes in the log and in checkpoints', async ()
   assert.equal([sorted.first(), sorted.get('z')], [['z', 258], 258]);
 });
 
-options('a codec that fails is told to its caller, and fails nothing else', async () => {
+options('reports an error of a codec to its caller and keeps the map usable', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('map', {
     codec: {
@@ -273,7 +276,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 60 },
 );
 
-options('an index holds what a look at every entry would find, on trial and after it', () => {
+options('an index agrees with a full scan, during and after speculation', () => {
   const of = (value: number): unknown => {
     if (value === 3) throw new Error('no');
     return value === 0 ? undefined : value;

@@ -1,4 +1,4 @@
-/** The state of a map in one thread: what operations do to it, and how it gets into a checkpoint and back. */
+/** One thread's state of a map: how operations change it, and how it is checkpointed and restored. */
 
 import { invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -47,30 +47,30 @@ export type StoredEntry<K> = readonly [
   deadline: number | undefined,
 ];
 
-/** The most elements that an entry has in a checkpoint. */
+/** The maximum length of the array that represents one entry in a checkpoint. */
 export const MAP_ENTRY_LENGTH = 4;
 
 /** The base class of all maps. It holds the entries, indexes and deadlines, and applies operations. */
 export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
-  /** For change feeds. With a codec, values are bytes. */
+  /** Converts a stored operation into the form that change feeds report. With a codec, values are bytes. */
   static describe(operation: unknown): MapChange {
     return describeOperation(operation as Operation<unknown>);
   }
 
   readonly #binding: ObjectBinding;
-  /** Whether values are in the view, and not only in the log. */
+  /** Whether the view stores the values, as opposed to their locations in the log. */
   readonly #hasValues: boolean;
   protected readonly stored: VersionedEntries<K, Kept>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
-  /** Whether keys and values are kept as they are. */
+  /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
-  /** undefined: the view has never had a deadline, or is one of history, where nothing falls due. */
+  /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   protected readonly newIndexes: () => KeyIndexes<K, V> | undefined;
-  /** undefined: there are none. */
+  /** Undefined if the map has no indexes, or if a TangoLogMap has not built them yet. */
   protected indexes: KeyIndexes<K, V> | undefined;
 
-  /** @internal `compare`: the order of keys; undefined: the order in which they were first set. */
+  /** @internal `compare` is the order of the keys. The default is insertion order. */
   constructor(
     binding: ObjectBinding,
     entries: VersionedEntries<K, Kept>,
@@ -80,7 +80,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     super(binding);
     this.#binding = binding;
     this.stored = entries;
-    // A class of the application may do with them what it likes.
+    // The view may use operations without copying them, unless a subclass overrides apply() and could
+    // modify them.
     this.ownsOperations = this.apply === MapView.prototype.apply;
     const { codec, indexes, values = where } = checkMapOptions<K, V>('a map', binding.options);
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
@@ -91,7 +92,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.indexes = this.newIndexes();
   }
 
-  /** The value as it is read. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
+  /** Converts a stored value for a reader. Throws ERR_TYPE_MISMATCH if it was set without the codec. */
   protected decoded(kept: Kept): V {
     const value = shown(kept);
     if (this.valueCodec === undefined) return value as V;
@@ -100,27 +101,27 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     throw new TangoError('ERR_TYPE_MISMATCH', text, { object: this.name });
   }
 
-  /** What the view keeps of a value that is set at `at`. */
+  /** Returns what the view stores for a value that is set at log location `at`. */
   protected kept(value: Kept, _at: ApplyContext): Kept {
     return keep(value);
   }
 
-  /** The value for which kept() returned this. */
+  /** The inverse of kept(): returns the value for what the view stores. */
   protected read(kept: Kept): V {
     return this.decoded(kept);
   }
 
-  /** The indexes, over everything that is in the view. Call ready() first. */
+  /** Returns the indexes, covering all entries of the view. Call ready() first. */
   protected indexed(): KeyIndexes<K, V> {
     return this.indexes ?? new KeyIndexes<K, V>({}, this.stored);
   }
 
-  /** The key as it is kept. Throws ERR_INVALID_ARGUMENT if it cannot be a key. */
+  /** Normalizes a key for storage. Throws ERR_INVALID_ARGUMENT if it is not a valid key. */
   protected keyOf(key: K): K {
     return key;
   }
 
-  /** The map has a deadline, or is about to get one. */
+  /** Enables expiry. Called when the map has or is about to get a deadline. */
   protected watchDeadlines(): void {
     const binding = this.#binding;
     if (binding.time === undefined) return;
@@ -142,12 +143,15 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       checkVersion(operation[3]);
   }
 
-  /** @internal A class of the application may have a hasEffect() of its own. */
+  /** @internal A plain SET always has an effect, unless a subclass overrides hasEffect(). */
   protected override [MAY_LACK_EFFECT](operation: Operation<K>): boolean {
     return operation[0] !== SET || this.hasEffect !== MapView.prototype.hasEffect;
   }
 
-  /** Here and in apply(), lists are read by index: until that is compiled, iterators cost more than calls. */
+  /**
+   * Returns false if apply() would change nothing. Both methods read operations by index, because
+   * destructuring uses iterators, which are slow until V8 has optimized the code.
+   */
   protected override hasEffect(operation: Operation<K>): boolean {
     const entries = this.stored;
     switch (operation[0]) {
@@ -172,7 +176,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   protected apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    // A plain set is the hot path, and needs no call.
+    // A plain SET is the hot path, so it is validated inline.
     if (operation?.[0] !== SET || operation.length !== 3) MAP_OPERATIONS.check(operation);
     let deadline = NEVER;
     switch (operation[0]) {
@@ -218,12 +222,12 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return dueOperations(this.stored, now, count);
   }
 
-  /** An entry in a checkpoint. Its deadline, if it has one, is added at the end. */
+  /** Serializes an entry for a checkpoint. freeze() appends the deadline, if there is one. */
   protected stateOf(key: K, kept: Kept, version: number): unknown[] {
     return [key, contentOf(kept), version];
   }
 
-  /** The entry for which a checkpoint has this. */
+  /** The inverse of stateOf(): parses an entry of a checkpoint. */
   protected entryOf(state: unknown): StoredEntry<K> {
     checkStoredArray('state', 'map', state, MAP_ENTRY_LENGTH);
     const [key, value, version, deadline] = state as unknown as StoredEntry<K>;
@@ -241,7 +245,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
 
   protected restoring(): Restoring {
     const entries = this.stored.fresh();
-    // Without the values, they are made when they are asked for.
+    // A TangoLogMap has no values here, so it builds its indexes on first use.
     const indexes = this.#hasValues ? this.newIndexes() : undefined;
     return {
       take: (slice) => {
@@ -276,7 +280,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     );
   }
 
-  /** The operations that set no value. */
+  /** Applies the operations that set no value. */
   #applyOther(operation: Operation<K>): boolean | undefined {
     switch (operation[0]) {
       case DELETE:
@@ -291,7 +295,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
         this.indexes?.clear();
         return undefined;
       default:
-        // Only another kind of map has it.
+        // RELOCATE and CLEAR_RANGE are valid only in the subclasses that handle them.
         throw MAP_OPERATIONS.unknown(operation);
     }
   }

@@ -1,12 +1,12 @@
-/** The entries of a map that keeps the places of its values in the log instead of the values. */
+/** The entries of a TangoLogMap, which stores the log location of each value instead of the value. */
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { isSamePlace, ON_TRIAL } from '../../runtime/objects/records/log-reference.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 
-/** A single object for each key, since there may be many keys. */
+/** A key, its version and its value's location. All are in one object to save memory per key. */
 export class KeptPlace<K> implements ApplyContext {
   readonly key: K;
-  /** Position of the entry that set the key. */
+  /** The position of the log entry that set the key. */
   readonly version: number;
   readonly position: number;
   readonly index: number;
@@ -15,7 +15,7 @@ export class KeptPlace<K> implements ApplyContext {
   readonly #onTrial: ApplyContext | undefined;
 
   constructor(key: K, version: number, at: ApplyContext) {
-    // On trial there is no place yet: small numbers stand in for it, which V8 stores inline.
+    // A speculative change has no location yet. Store 0, because V8 stores small integers inline.
     const isOnTrial = at.position === ON_TRIAL;
     this.key = key;
     this.version = version;
@@ -26,7 +26,7 @@ export class KeptPlace<K> implements ApplyContext {
     this.#onTrial = isOnTrial ? at : undefined;
   }
 
-  /** The place of the value: in the entry that set the key, or in one that put it into the log again. */
+  /** The value's location: in the log entry that set the key, or in a later entry that relocated it. */
   get at(): ApplyContext {
     return this.#onTrial ?? this;
   }
@@ -34,13 +34,13 @@ export class KeptPlace<K> implements ApplyContext {
 
 /** Maps each key to the location of its value in the log. */
 export class PlacedEntries<K> extends KeyedMap<K, KeptPlace<K>> {
-  /** `at` may be what get() has returned, for a new deadline. */
+  /** Sets a key's location. When only the deadline changes, `at` is the KeptPlace that get() returned. */
   override set(key: K, at: ApplyContext, version: number, deadline?: number): void {
     const kept = at instanceof KeptPlace ? at : new KeptPlace(key, version, at);
     super.set(key, kept, version, deadline);
   }
 
-  /** The value is now at `to` as well. Does nothing if the key was set since `from` was read. */
+  /** Records that a value was copied from `from` to `to`. Does nothing if the key has since been changed. */
   move(key: K, from: ApplyContext, to: ApplyContext): void {
     const kept = this.get(key);
     if (kept === undefined || !isSamePlace(kept.at, from)) return;

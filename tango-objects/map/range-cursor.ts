@@ -1,30 +1,32 @@
-/** Goes through a range of a sorted tree by rank, so that counting, skipping and seeking are O(log n). */
+/**
+ * A cursor over a range of a sorted tree. It works by rank, so counting, skipping and seeking are O(log n).
+ */
 import { compareKeys } from '../collections/key-order.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { isAbove, isBelow, type KeyRange } from './key-range.ts';
 import { type Cursor, dueInRow } from './versioned-entries.ts';
 
-/** How to read the keys of a tree. */
+/** Interprets the keys of a tree, which are either map keys or the rows of an index. */
 export interface RowShape {
-  /** What bounds are compared with. */
+  /** Returns the part of the row that range bounds are compared with. */
   bound(row: unknown): unknown;
-  /** The key of the map. */
+  /** Returns the map key of the row. */
   key(row: unknown): unknown;
 }
 
 const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
 
-/** Knows the bounds and the direction; offset and limit are up to its user. The tree must not change. */
+/** Applies a range's bounds and direction; the caller applies offset and limit. The tree must not change. */
 export class RangeCursor<K, V> implements Cursor<K, V> {
   readonly #root: SortedNode<unknown>;
   readonly #shape: RowShape;
   readonly #isReverse: boolean;
-  /** The ranks within the bounds: [from, to). */
+  /** The ranks within the bounds are [#from, #to). */
   readonly #from: number;
   readonly #to: number;
-  /** The cursor stands between two entries, and so many are below it. */
+  /** The cursor lies between two entries. This is the number of entries below it. */
   place: number;
-  /** The leaf of the last entry, the ranks that it holds, and the entry's row. */
+  /** The leaf of the current entry, the ranks that the leaf covers, and the entry's row in the leaf. */
   #leaf: SortedNode<unknown>;
   #leafFrom = 0;
   #leafTo = 0;
@@ -59,7 +61,7 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     return this.#leaf.deadline(this.#row);
   }
 
-  /** How many entries are ahead, due or not. */
+  /** The number of remaining entries, including the entries that are due. */
   get left(): number {
     return this.#isReverse ? this.place - this.#from : this.#to - this.place;
   }
@@ -77,7 +79,10 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     return false;
   }
 
-  /** Passes `count` entries, or all that are left. Tells of those that are due, and returns their number. */
+  /**
+   * Skips `count` entries, or all remaining entries. Calls `found` for each skipped entry that is due, and
+   * returns the number of such entries.
+   */
   pass(count: number, now: number, found?: (key: K, deadline: number) => void): number {
     const passed = Math.min(count, this.left);
     const from = this.#isReverse ? this.place - passed : this.place;
@@ -91,12 +96,12 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     return due;
   }
 
-  /** Passes `count` entries that are not due, or all that are left. */
+  /** Skips `count` entries, not counting the entries that are due. Stops at the end of the range. */
   passLive(count: number, now: number): void {
     for (let rest = count; rest > 0 && this.advance(now); ) rest = this.pass(rest - 1, now);
   }
 
-  /** See RangeIterator. `bound` is as orderedKey() returns it. */
+  /** Implements RangeIterator.seek(). `bound` must have been normalized by orderedKey(). */
   seek(bound: unknown): void {
     const place = this.#root.countWhile((row) => {
       const order = compareKeys(this.#shape.bound(row), bound);
@@ -105,7 +110,10 @@ export class RangeCursor<K, V> implements Cursor<K, V> {
     this.place = Math.min(Math.max(place, this.#from), this.#to);
   }
 
-  /** Finds the leaf. False: all of a node on the way is due, and the cursor has passed that instead. */
+  /**
+   * Finds the leaf that contains `rank`. If every entry of a node on the path is due, skips that whole node
+   * instead and returns false.
+   */
   #descend(rank: number, now: number): boolean {
     let node = this.#root;
     let from = 0;

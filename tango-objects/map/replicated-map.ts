@@ -136,6 +136,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
+    // Depend on the whole map: a change names only its key, not the index values that it affects.
     this.ready();
     return this.#scanner.find(index, value);
   }

@@ -1,7 +1,7 @@
 /**
- * Maps whose values are in the log: that they are what maps are, contract/log-map-contract.ts has; here is
- * what they are for: data that does not fit the heap, in a log that is written over for ever. CASE= runs
- * those with it in their name.
+ * Tests what is specific to maps with `values: 'log'`: data that exceeds the heap, and a bounded log under
+ * endless overwrites. testing/contract/log-map-contract.ts tests the behaviour that all maps share. Set
+ * CASE to run only the cases whose names contain it.
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -31,7 +31,7 @@ interface Person {
 
 const INDEXED = { values: 'log', indexes: { byCity: ({ city }: Person) => city } } as const;
 
-cases('what the map is opened with belongs to its name', async () => {
+cases('treats the values option as part of the type of a name', async () => {
   const tango = await logs.open({ logBytes: MIB });
   await tango.map('in the log', { values: 'log' });
   await tango.map('in memory', { values: 'memory' });
@@ -43,7 +43,7 @@ cases('what the map is opened with belongs to its name', async () => {
   assert.is(await codeOf(() => sorted), 'ERR_INVALID_ARGUMENT');
 });
 
-cases('entries are found by what functions make of values that are in the log', async () => {
+cases('finds entries by index although their values are only in the log', async () => {
   const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
   const map = await tango.map<string, Person>('m', INDEXED);
   map.setSync('ann', { city: 'Ulm', age: 1 });
@@ -58,7 +58,7 @@ cases('entries are found by what functions make of values that are in the log', 
     ['cid', { city: 'Ulm', age: 3 }],
   ];
   const other = await logs.attach(tango);
-  // Begun at the checkpoint, which has no values.
+  // This view starts from the checkpoint, which contains no values.
   const same = await other.map<string, Person>('m', INDEXED);
   const early = await other.transact(() => {
     same.setSync('eva', { city: 'Ulm', age: 6 });
@@ -69,7 +69,7 @@ cases('entries are found by what functions make of values that are in the log', 
   assert.equal(same.find('byCity', 'Oslo'), [['ben', { city: 'Oslo', age: 7 }]]);
   assert.equal(map.find('byCity', 'Ulm'), early);
   assert.equal(map.find('byCity', undefined), []);
-  // What fails is not in the index that is made afterwards, either.
+  // The changes of a failed transaction must not remain in the index.
   await codeOf(() =>
     other.transact(() => {
       same.setSync('fay', { city: 'Ulm', age: 8 });
@@ -82,7 +82,7 @@ cases('entries are found by what functions make of values that are in the log', 
   assert.equal(same.find('byCity', 'Ulm'), early, 'the values have moved');
 });
 
-inLongRun(cases)('many values take the heap of their keys', async () => {
+inLongRun(cases)('uses heap for the keys but not for the values', async () => {
   const KEYS = IS_LONG ? 100_000 : 20_000;
   const VALUE = 'v'.repeat(500);
   const tango = await logs.open({ logBytes: 128 * MIB, link: 'direct' });
@@ -104,25 +104,22 @@ inLongRun(cases)('many values take the heap of their keys', async () => {
 });
 
 for (const link of LINKS) {
-  inLongRun(cases)(
-    `values that are written over for ever need a bounded log, ${link}`,
-    async () => {
-      const wearing = { keys: 120, valueBytes: 4 * KIB, turns: 250 };
-      const tango = await logs.openWithThreads({ logBytes: 2 * MIB, link });
-      const map: WornMap = await tango.map('m', { values: 'log' });
-      const worker = start(tango, link, { ...wearing, writer: 1 });
-      const exited = once(worker, 'exit');
-      await within(60_000, 'the changes', wear(map, { ...wearing, writer: 2 }));
-      assert.is((await within(60_000, 'the other thread', exited))[0], 0);
-      // Four times what the log holds was appended.
-      assert.ok(tango.stats().all.checkpoints > 3);
-      await agree(tango, map, wearing);
-    },
-  );
+  inLongRun(cases)(`overwrites values endlessly in a bounded log, ${link}`, async () => {
+    const wearing = { keys: 120, valueBytes: 4 * KIB, turns: 250 };
+    const tango = await logs.openWithThreads({ logBytes: 2 * MIB, link });
+    const map: WornMap = await tango.map('m', { values: 'log' });
+    const worker = start(tango, link, { ...wearing, writer: 1 });
+    const exited = once(worker, 'exit');
+    await within(60_000, 'the changes', wear(map, { ...wearing, writer: 2 }));
+    assert.is((await within(60_000, 'the other thread', exited))[0], 0);
+    // Four times the capacity of the log was appended.
+    assert.ok(tango.stats().all.checkpoints > 3);
+    await agree(tango, map, wearing);
+  });
 }
 
 inLongRun(cases)(
-  'a thread that is killed while it writes and compacts spoils nothing',
+  'stays consistent when a thread is killed while it writes and compacts',
   async () => {
     const wearing = { keys: 100, valueBytes: 4 * KIB, turns: 1e9 };
     const tango = await logs.openWithThreads({ logBytes: 2 * MIB });
@@ -135,7 +132,7 @@ inLongRun(cases)(
       const before = tango.stats().log.tail;
       const enough = new Promise<void>((resolve) => {
         worker.on('message', () => {
-          // At any time, and now and then while it compacts.
+          // Kill the thread at varying points, sometimes during compaction.
           if (tango.stats().log.tail > before + 350 + 40 * round) resolve();
         });
       });
@@ -148,7 +145,7 @@ inLongRun(cases)(
   },
 );
 
-cases('values that take several entries are moved along as others are', async () => {
+cases('relocates values that span several log entries', async () => {
   const wearing = { keys: 4, valueBytes: 100 * KIB, turns: 40 };
   const tango = await logs.open({ logBytes: 4 * MIB, entryBytesMax: 32 * KIB, link: 'direct' });
   const map: WornMap = await tango.map('m', { values: 'log' });
@@ -162,7 +159,7 @@ function start(tango: Tango, link: 'mailbox' | 'direct', wearing: Parameters<typ
   return new Worker(file, { workerData: { handle: tango.handle, link, wear: wearing } });
 }
 
-/** All of it is there, and a view that begins now has the same. */
+/** Checks that every value is intact, and that a newly opened view has the same contents. */
 async function agree(
   tango: Tango,
   map: WornMap,

@@ -22,8 +22,8 @@ import { allOf } from './versioned-entries.ts';
 export const LOG_MAP_ENTRY_LENGTH = 7;
 
 /**
- * A map that stores its values only in the log, so that they can exceed the heap. Open it with {@link
- * Tango.map} and `values: 'log'`. It has the same methods and conflicts as {@link TangoMap}.
+ * A map that stores its values only in the log, so that they can exceed the heap. Open it with
+ * {@link Tango.map} and `values: 'log'`. It has the same methods and conflicts as {@link TangoMap}.
  *
  * Each thread holds the keys, plus about 150 bytes per key. A read copies a few KB from the log, which on
  * disk usually means reading the file, and decodes the value. The values must fit in the log, and should
@@ -201,7 +201,10 @@ function atOneMoment<T>(read: () => T): T {
 function settingOf<K>(operation: Operation<K>): readonly [key: K, value: unknown] {
   const [, key, value] = operation;
   if (operation.length < 3)
-    throw new TangoError('ERR_CORRUPT', 'the log has no value at the location that the map refers to');
+    throw new TangoError(
+      'ERR_CORRUPT',
+      'the log has no value at the location that the map refers to',
+    );
   return [key as K, value];
 }
 

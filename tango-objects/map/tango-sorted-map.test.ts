@@ -1,4 +1,4 @@
-/** Sorted maps, by two clients on one thread that take turns. */
+/** Tests sorted maps, with two clients on one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -19,7 +19,7 @@ async function twoMaps() {
   return { tango, other, map, same };
 }
 
-maps('does what a map does, in the order of its keys', async () => {
+maps('behaves like a map, in key order', async () => {
   const { map, same } = await twoMaps();
   for (const key of ['b', 10, 9, 'a', Uint8Array.of(1), [2], null]) map.setSync(key, key);
   const inOrder = [null, 9, 10, 'a', 'b', Uint8Array.of(1), [2]];
@@ -48,7 +48,7 @@ maps('does what a map does, in the order of its keys', async () => {
   assert.equal([same.size, [...same], same.first(), same.last()], [0, [], undefined, undefined]);
 });
 
-maps('ranges, ends and neighbours', async () => {
+maps('returns ranges, the first and last entries, floors and ceilings', async () => {
   const { map, same } = await twoMaps();
   for (const key of [10, 30, 20, 50, 40]) map.setSync(key, `${key}`);
   const keys = (options?: RangeOptions<unknown>): unknown[] =>
@@ -75,44 +75,44 @@ maps('ranges, ends and neighbours', async () => {
   assert.equal([same.floor(35), same.ceiling(35)].flat(), [30, '30', 40, '40']);
   assert.equal([same.floor(9), same.ceiling(51)], [undefined, undefined]);
   for (const [key] of map.range({ gt: 10 })) map.deleteSync(key);
-  assert.equal(keys(), [10], 'of one moment, whatever is changed');
+  assert.equal(keys(), [10], 'the iterator reads a snapshot');
 });
 
-maps(
-  'wrong ranges and keys without an order are refused, before anything is appended',
-  async () => {
-    const { tango, map } = await twoMaps();
-    const before = tango.log.tailSync();
-    for (const call of [
-      () => map.range({ gte: 1, gt: 1 }),
-      () => map.range({ lte: 1, lt: 1 }),
-      () => map.range({ limit: -1 }),
-      () => map.range({ limit: 1.5 }),
-      () => map.range({ reverse: 1 as unknown as boolean }),
-      () => map.range({ from: 1 } as unknown as RangeOptions<unknown>),
-      () => map.range({ gte: {} }),
-      () => map.range(5 as unknown as RangeOptions<unknown>),
-      () => map.set(undefined, 1),
-      () => map.setSync({ a: 1 }, 1),
-      () => map.setIfAbsent(Symbol('s'), 1),
-      () => map.delete(new Map()),
-      () =>
-        map.update(
-          () => 1,
-          () => 1,
-        ),
-      () => map.get([{}]),
-      () => map.floor(undefined),
-    ]) {
-      assert.is(await codeOf(call), 'ERR_INVALID_ARGUMENT', String(call));
-    }
-    assert.is(tango.log.tailSync(), before);
-  },
-);
+maps('rejects invalid ranges and unordered keys before anything is appended', async () => {
+  const { tango, map } = await twoMaps();
+  const before = tango.log.tailSync();
+  for (const call of [
+    () => map.range({ gte: 1, gt: 1 }),
+    () => map.range({ lte: 1, lt: 1 }),
+    () => map.range({ limit: -1 }),
+    () => map.range({ limit: 1.5 }),
+    () => map.range({ reverse: 1 as unknown as boolean }),
+    () => map.range({ from: 1 } as unknown as RangeOptions<unknown>),
+    () => map.range({ gte: {} }),
+    () => map.range(5 as unknown as RangeOptions<unknown>),
+    () => map.set(undefined, 1),
+    () => map.setSync({ a: 1 }, 1),
+    () => map.setIfAbsent(Symbol('s'), 1),
+    () => map.delete(new Map()),
+    () =>
+      map.update(
+        () => 1,
+        () => 1,
+      ),
+    () => map.get([{}]),
+    () => map.floor(undefined),
+  ]) {
+    assert.is(await codeOf(call), 'ERR_INVALID_ARGUMENT', String(call));
+  }
+  assert.is(tango.log.tailSync(), before);
+});
 
 type Map = TangoSortedMap<unknown, unknown>;
 
-/** What a read of a map of 10, 20 and 30 conflicts with. */
+/**
+ * Reads of a map with the keys 10, 20 and 30. Each row gives a key whose change must conflict with the
+ * read, and whether a change of an unrelated key conflicts too.
+ */
 const CONFLICTS: readonly (readonly [
   name: string,
   read: (map: Map) => unknown,
@@ -161,13 +161,13 @@ maps('a read conflicts with what could change it, as documented', async () => {
       });
       assert.is(runs, conflicts ? 2 : 1, `${name}: ${change}`);
       map.deleteSync('seen');
-      // What did not conflict has not changed what was read.
+      // A change that did not conflict must not have affected the result of the read.
       if (!conflicts) assert.equal(read(map), seen, `${name}: ${change}`);
     }
   }
 });
 
-maps('keys that are equal conflict, whatever they look like', async () => {
+maps('detects conflicts between equal keys with different representations', async () => {
   const { tango, map, same } = await twoMaps();
   const shared = [1];
   for (const [key, equal] of [
@@ -190,7 +190,7 @@ maps('keys that are equal conflict, whatever they look like', async () => {
   }
 });
 
-maps('the body of a transaction sees its own changes, and they are gone if it throws', async () => {
+maps('shows a transaction its own changes, and rolls them back if it throws', async () => {
   const { tango, map, same } = await twoMaps();
   for (let key = 0; key < 100; key++) map.setSync(key, key);
   const before = [...map];
@@ -218,7 +218,7 @@ maps('the body of a transaction sees its own changes, and they are gone if it th
   assert.equal([...same], [...before, [100, 100]]);
 });
 
-maps('a view that starts from a checkpoint is the same, versions included', async () => {
+maps('restores the same entries and versions from a checkpoint', async () => {
   const { tango, map } = await twoMaps();
   for (const key of [3, [1, 'a'], Buffer.of(1), new Date(1), 1n, 'a', 1]) map.setSync(key, key);
   await tango.checkpoint();

@@ -105,6 +105,7 @@ export class TangoSortedMap<
    */
   rank(key: K): number | undefined {
     const own = orderedKey(key);
+    // Depend on the whole map: a change does not record whether its key is new, or where it sorts.
     this.ready();
     return this.#sorted.rank(own);
   }

@@ -1,4 +1,4 @@
-/** Both kinds of entries against a Map: with deadlines, nested trials, and cursors that outlast them. */
+/** Compares KeyedMap and SortedEntries with a Map, under deadlines, nested speculation and old cursors. */
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -33,7 +33,7 @@ function run(entries: Entries, random: Random, keys: number): void {
     entries instanceof KeyedMap
       ? [...model.values()]
       : [...model.values()].sort((a, b) => a[0] - b[0]);
-  // At first all have deadlines that rise, so that whole chunks and nodes are due.
+  // In the first half all deadlines increase, so that whole chunks and nodes become due together.
   const deadlineAt = (step: number): number => {
     if (step < STEPS / 2) return Math.floor((step * TIMES) / STEPS);
     return random.chance(0.5) ? random.below(TIMES) : NEVER;
@@ -124,7 +124,7 @@ const KINDS: Record<string, () => Entries> = {
 };
 
 for (const [kind, make] of Object.entries(KINDS)) {
-  versioned(`${kind} entries are as a Map, and cursors as it was`, () => {
+  versioned(`${kind} entries match a Map, and cursors match its earlier states`, () => {
     for (let seed = SEED; seed < SEED + RUNS; seed++) {
       try {
         run(make(), new Random(seed), [10, 200, 1200][seed % 3]);
@@ -135,7 +135,7 @@ for (const [kind, make] of Object.entries(KINDS)) {
   });
 }
 
-versioned('a trial that is taken back neither keeps its own keys nor loses others', () => {
+versioned('a rollback drops the speculative key objects and restores the original ones', () => {
   const entries = new KeyedMap<number[], number>();
   const takenBack = (change: () => void): void => {
     const undo = entries.tryOut();

@@ -1,49 +1,52 @@
-/** The entries of a replicated map, each with the position that set it last, and with its deadline. */
+/**
+ * The storage interface for a map's entries. Each entry has a key, a value, a deadline, and a version,
+ * which is the log position at which the key was last set.
+ */
 import type { Undo } from '../../runtime/objects/base/trials.ts';
 
-/** The deadline of an entry that does not expire. An entry is due from its deadline on. */
+/** The deadline of an entry that does not expire. An entry is "due" once its deadline has been reached. */
 export const NEVER = Number.POSITIVE_INFINITY;
-/** A time at which nothing is due. */
+/** A time before all deadlines, at which no entry is due. */
 export const TIMELESS = Number.NEGATIVE_INFINITY;
 
-/** Goes through entries. Its fields are those of one entry, once advance() has returned true. */
+/** Iterates over entries without allocating. After advance() returns true, its fields describe one entry. */
 export interface Cursor<K, V> {
   readonly key: K;
   readonly value: V;
   readonly version: number;
   readonly deadline: number;
-  /** Moves to the next entry that is not due at `now`. False: there is none. */
+  /** Moves to the next entry that is not due at `now`. Returns false if there is no such entry. */
   advance(now: number): boolean;
 }
 
-/** What TangoMap and TangoSortedMap implement differently. */
+/** Implemented by KeyedMap for unsorted maps, and by SortedEntries for sorted maps. */
 export interface VersionedEntries<K, V> {
   readonly size: number;
-  /** No deadline is earlier. It may be that of an entry that is gone, until due() has looked for it. */
+  /** A lower bound for all deadlines. It may belong to a removed entry, until due() corrects it. */
   readonly earliest: number;
   has(key: K): boolean;
   get(key: K): V | undefined;
-  /** Position of the entry that set the key; undefined: it is absent. */
+  /** Returns the position of the log entry that set the key, or undefined if the key is absent. */
   version(key: K): number | undefined;
-  /** NEVER also if the key is absent. */
+  /** Returns the key's deadline, or NEVER if it has none or is absent. */
   deadline(key: K): number;
   set(key: K, value: V, version: number, deadline: number): void;
   /** Returns whether the key existed. */
   delete(key: K): boolean;
   clear(): void;
-  /** Up to `max` keys that are due at `now`. */
+  /** Returns up to `max` keys that are due at `now`. */
   due(now: number, max: number): K[];
-  /** What follows is on trial, until the returned function takes it back. */
+  /** Makes the following changes speculative, and returns a function that rolls them back. */
   tryOut(): Undo;
-  /** Over the entries as they are now, whatever is changed later. O(1), and may be abandoned. */
+  /** Returns a cursor over a snapshot of the entries, in O(1). The cursor need not be closed. */
   cursor(): Cursor<K, V>;
-  /** Empty entries of the same kind. */
+  /** Returns a new, empty collection of the same kind. */
   fresh(): VersionedEntries<K, V>;
-  /** Takes over the entries of `other`, which fresh() has made, and which is not used any more. */
+  /** Takes over the contents of `other`, which must come from fresh() and must not be used afterwards. */
   become(other: VersionedEntries<K, V>): void;
 }
 
-/** What `pick` makes of each entry, due or not. */
+/** Yields `pick(entry)` for every entry, including the entries that are due. */
 export function* allOf<K, V, T>(
   cursor: Cursor<K, V>,
   pick: (entry: Cursor<K, V>) => T,
@@ -52,8 +55,8 @@ export function* allOf<K, V, T>(
 }
 
 /**
- * How many deadlines in a row are due, from an index on, in steps of 1 or -1. A function by itself, which is
- * compiled soon: a read may have to pass a million.
+ * Counts the consecutive due deadlines from index `from`, in steps of 1 or -1. It is a separate small
+ * function so that V8 optimizes it early: one read may have to skip a million entries.
  */
 export function dueInRow(
   deadlines: readonly number[],

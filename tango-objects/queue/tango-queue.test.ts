@@ -1,4 +1,4 @@
-/** What the contract of every object does not say of queues: waiting, and threads that die. */
+/** Tests what the shared object contract does not cover for queues: waiting, and threads that die. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -38,13 +38,13 @@ queues.before(async () => {
 
 queues.after(() => logs.close());
 
-/** A queue that was not used yet, in both clients. */
+/** Opens a new queue in both clients. */
 async function twoQueues<T = number>() {
   const name = `q${++names}`;
   return { queue: await tango.queue<T>(name), same: await other.queue<T>(name) };
 }
 
-/** Changes of the queue since `from`, as the feed tells them. */
+/** Returns the operations on the queue since `from`, as a change feed reports them. */
 async function toldSince(from: number, { name }: TangoQueue): Promise<unknown[]> {
   const told: unknown[] = [];
   const to = tango.log.tailSync();
@@ -54,7 +54,7 @@ async function toldSince(from: number, { name }: TangoQueue): Promise<unknown[]>
   return told;
 }
 
-queues('a take waits, and is given what another pushes, in order', async () => {
+queues('take() waits, and receives the elements of another client in order', async () => {
   const { queue, same } = await twoQueues();
   const takes = [queue.take(), queue.take(), queue.take()];
   await same.push(1);
@@ -65,7 +65,7 @@ queues('a take waits, and is given what another pushes, in order', async () => {
   assert.equal([queue.length, same.length], [0, 0]);
 });
 
-queues('undefined is an element as any other', async () => {
+queues('accepts undefined as an element', async () => {
   const { queue, same } = await twoQueues<number | undefined>();
   await same.push(undefined, 1);
   assert.equal([queue.length, queue.peek(), [...queue]], [2, undefined, [undefined, 1]]);
@@ -73,7 +73,7 @@ queues('undefined is an element as any other', async () => {
   assert.equal([same.length, await same.take()], [1, 1]);
 });
 
-queues('the waits of one thread ask for no more elements than there are', async () => {
+queues('the takes of one thread send no more shifts than there are elements', async () => {
   const { queue, same } = await twoQueues();
   const from = tango.log.tailSync();
   const count = 30;
@@ -85,11 +85,11 @@ queues('the waits of one thread ask for no more elements than there are', async 
   assert.is(told.filter((one) => 'shift' in (one as object)).length, count);
 });
 
-queues('what one is about to be given, no other of its thread asks for', async () => {
+queues('does not claim an element that another take of the thread has claimed', async () => {
   const { queue, same } = await twoQueues();
   await queue.push(0);
   const from = tango.log.tailSync();
-  // Whatever goes by mailbox is on its way for so long.
+  // Stalling the sequencer keeps requests over the mailbox link in flight.
   const stalled = tango.stall('sequencer', 300);
   await tango.actorStats();
   const takes = Array.from({ length: 5 }, () => same.take());
@@ -101,7 +101,7 @@ queues('what one is about to be given, no other of its thread asks for', async (
   assert.is(told.filter((one) => 'shift' in (one as object)).length, 5);
 });
 
-queues('a signal ends the waiting, and takes nothing', async () => {
+queues('an aborted take removes no element', async () => {
   const { queue, same } = await twoQueues();
   const ending = new AbortController();
   const waits = codeOf(() => queue.take({ signal: ending.signal }));
@@ -115,7 +115,7 @@ queues('a signal ends the waiting, and takes nothing', async () => {
   assert.equal([...same], [2]);
 });
 
-queues('a thread that stands in line may leave it', async () => {
+queues('a take can be aborted while it is queued behind another take', async () => {
   const { queue, same } = await twoQueues();
   const ending = new AbortController();
   const first = queue.take();
@@ -127,55 +127,55 @@ queues('a thread that stands in line may leave it', async () => {
   assert.equal(await within(DEADLINE_MS, 'the others', Promise.all([first, third])), [1, 2]);
 });
 
+queues('a take that loses an element to another thread waits for the next element', async () => {
+  const { queue, same } = await twoQueues();
+  const rounds = 80;
+  let late = 0;
+  for (let round = 0; round < rounds; round++) {
+    await queue.push(round);
+    const taken = queue.take();
+    // Vary the delay, so that the shift comes before, during or after the take's own shift.
+    for (let turns = round >> 1; turns > 0; turns--) await null;
+    const isLate = (round % 2 === 0 ? same : queue).shiftSync() === round;
+    if (isLate) {
+      late++;
+      await same.push(-round);
+    }
+    assert.is(await within(DEADLINE_MS, 'the take', taken), isLate ? -round : round);
+  }
+  assert.ok(late > 0 && late < rounds, `each of the two is faster sometimes: late=${late}`);
+});
+
 queues(
-  'a thread that has asked for an element that another was given waits for the next',
+  'delivers each element once or leaves it queued, whenever the signal is aborted',
   async () => {
     const { queue, same } = await twoQueues();
-    const rounds = 80;
-    let late = 0;
-    for (let round = 0; round < rounds; round++) {
-      await queue.push(round);
-      const taken = queue.take();
-      // The other is faster, or slower, or comes when the take is on its way.
-      for (let turns = round >> 1; turns > 0; turns--) await null;
-      const isLate = (round % 2 === 0 ? same : queue).shiftSync() === round;
-      if (isLate) {
-        late++;
-        await same.push(-round);
-      }
-      assert.is(await within(DEADLINE_MS, 'the take', taken), isLate ? -round : round);
+    const count = 200;
+    const given: number[] = [];
+    const takes: Promise<string>[] = [];
+    for (let i = 0; i < count; i++) {
+      const ending = new AbortController();
+      const taker = i % 2 === 0 ? queue : same;
+      takes.push(
+        codeOf(async () => {
+          given.push(await taker.take({ signal: ending.signal }));
+        }),
+      );
+      const pushed = i % 3 === 0 ? same.push(i) : queue.push(i);
+      // Abort after a varying number of microtasks.
+      for (let turns = i % 25; turns > 0; turns--) await null;
+      ending.abort();
+      await pushed;
     }
-    assert.ok(late > 0 && late < rounds, `each of the two is faster sometimes: late=${late}`);
+    const ends = await within(DEADLINE_MS, 'the takes', Promise.all(takes));
+    assert.equal(new Set(ends), new Set(['none', 'ERR_ABORTED']), 'both happen');
+    const all = [...given, ...queue].sort((a, b) => a - b);
+    assert.equal(all, Array.from(all.keys()));
+    assert.is(all.length, count);
   },
 );
 
-queues('whenever a signal is raised: each element is given once, or still there', async () => {
-  const { queue, same } = await twoQueues();
-  const count = 200;
-  const given: number[] = [];
-  const takes: Promise<string>[] = [];
-  for (let i = 0; i < count; i++) {
-    const ending = new AbortController();
-    const taker = i % 2 === 0 ? queue : same;
-    takes.push(
-      codeOf(async () => {
-        given.push(await taker.take({ signal: ending.signal }));
-      }),
-    );
-    const pushed = i % 3 === 0 ? same.push(i) : queue.push(i);
-    // After some turns of the microtask queue, fewer or more each time.
-    for (let turns = i % 25; turns > 0; turns--) await null;
-    ending.abort();
-    await pushed;
-  }
-  const ends = await within(DEADLINE_MS, 'the takes', Promise.all(takes));
-  assert.equal(new Set(ends), new Set(['none', 'ERR_ABORTED']), 'both happen');
-  const all = [...given, ...queue].sort((a, b) => a - b);
-  assert.equal(all, Array.from(all.keys()));
-  assert.is(all.length, count);
-});
-
-queues('closing ends the waiting, and takes nothing', async () => {
+queues('closing the log rejects a waiting take and removes no element', async () => {
   const { queue } = await twoQueues();
   const third = await logs.attach(tango);
   const same = await third.queue<number>(queue.name);
@@ -187,7 +187,7 @@ queues('closing ends the waiting, and takes nothing', async () => {
   assert.is(queue.length, 1);
 });
 
-queues('an element that was asked for before closing is given', async () => {
+queues('completes a shift that was called before close()', async () => {
   const { queue } = await twoQueues();
   const third = await logs.attach(tango);
   const same = await third.queue<number>(queue.name);
@@ -197,38 +197,35 @@ queues('an element that was asked for before closing is given', async () => {
   assert.is(await within(DEADLINE_MS, 'it', shifted), 1);
 });
 
-queues(
-  'a signal that is raised while the log is asked for what another gets is heard',
-  async () => {
-    const own = await logs.open();
-    const queue = await own.queue<number>('q');
-    const client = logs.add(await attachScripted(own.handle));
-    const same = await client.queue<number>('q');
-    const stop = new AbortController();
-    const takes = [same.take({ signal: stop.signal }), same.take()];
-    const before = (): void => {
-      queue.shiftSync();
-      stop.abort();
-    };
-    client.aroundAppend(FIRST_OBJECT_ID, { before });
-    await queue.push(1);
-    assert.is(
-      await within(
-        DEADLINE_MS,
-        'the abort',
-        codeOf(() => takes[0]),
-      ),
-      'ERR_ABORTED',
-    );
-    await queue.push(2);
-    assert.is(await within(DEADLINE_MS, 'the next', takes[1]), 2);
-    const last = codeOf(() => same.take());
-    client.write(updateOf(FIRST_OBJECT_ID, null));
-    assert.is(await within(DEADLINE_MS, 'the end', last), 'ERR_UNSUPPORTED', 'its view has failed');
-  },
-);
+queues('notices a signal that is aborted during a claim that another thread wins', async () => {
+  const own = await logs.open();
+  const queue = await own.queue<number>('q');
+  const client = logs.add(await attachScripted(own.handle));
+  const same = await client.queue<number>('q');
+  const stop = new AbortController();
+  const takes = [same.take({ signal: stop.signal }), same.take()];
+  const before = (): void => {
+    queue.shiftSync();
+    stop.abort();
+  };
+  client.aroundAppend(FIRST_OBJECT_ID, { before });
+  await queue.push(1);
+  assert.is(
+    await within(
+      DEADLINE_MS,
+      'the abort',
+      codeOf(() => takes[0]),
+    ),
+    'ERR_ABORTED',
+  );
+  await queue.push(2);
+  assert.is(await within(DEADLINE_MS, 'the next', takes[1]), 2);
+  const last = codeOf(() => same.take());
+  client.write(updateOf(FIRST_OBJECT_ID, null));
+  assert.is(await within(DEADLINE_MS, 'the end', last), 'ERR_UNSUPPORTED', 'its view has failed');
+});
 
-queues('no call waits in a body, or in history', async () => {
+queues('rejects take() in a transaction and in a snapshot', async () => {
   const { queue } = await twoQueues();
   const body = (): void => {
     queue.pushSync(1);
@@ -236,7 +233,7 @@ queues('no call waits in a body, or in history', async () => {
   };
   assert.is(await codeOf(() => tango.transactSync(body)), 'ERR_UNSUPPORTED');
   assert.is(await codeOf(() => tango.transact(body)), 'ERR_UNSUPPORTED');
-  assert.is(queue.length, 0, 'the body has failed');
+  assert.is(queue.length, 0, 'the transaction has failed');
   await queue.push(1);
   const past = await (await tango.at(tango.log.tailSync())).queue(queue.name);
   assert.is(past.length, 1);
@@ -246,7 +243,7 @@ queues('no call waits in a body, or in history', async () => {
   }
 });
 
-queues('of transactions that shift at one snapshot each gets another element', async () => {
+queues('gives different elements to concurrent transactions that shift', async () => {
   const { queue, same } = await twoQueues();
   const moved = await tango.map<number, number>('moved');
   const moved2 = await other.map<number, number>('moved');
@@ -261,7 +258,7 @@ queues('of transactions that shift at one snapshot each gets another element', a
       shifted[i] = element;
     });
   };
-  // Two find nothing.
+  // The last two transactions find the queue empty.
   await Promise.all(Array.from({ length: count + 2 }, (_, i) => move(i)));
   const elements = Array.from({ length: count }, (_, i) => i);
   assert.equal(
@@ -274,11 +271,11 @@ queues('of transactions that shift at one snapshot each gets another element', a
   );
 });
 
-queues('what a consumer has found empty is not filled behind its back', async () => {
+queues('retries a transaction that found the queue empty if an element is pushed', async () => {
   const { queue, same } = await twoQueues();
   const state = await tango.register<string>('state');
   let runs = 0;
-  // Either the worker sleeps, and nothing is in the queue, or it works: never both.
+  // The consumer must not commit 'asleep' while the queue has an element.
   tango.transactSync(() => {
     const element = queue.shiftSync();
     if (++runs === 1) same.pushSync(1);
@@ -287,7 +284,7 @@ queues('what a consumer has found empty is not filled behind its back', async ()
   assert.equal([runs, state.get(), queue.length], [2, 'at work', 0]);
 });
 
-queues('many elements come and go, also on trial', async () => {
+queues('pushes and shifts many elements, also speculatively', async () => {
   const { queue, same } = await twoQueues();
   let pushed = 0;
   let shifted = 0;
@@ -314,7 +311,7 @@ queues('many elements come and go, also on trial', async () => {
   assert.equal([...same], rest);
 });
 
-queues('a feed tells pushes, shifts and clears that have an effect', async () => {
+queues('reports only effective pushes, shifts and clears in a feed', async () => {
   const { queue } = await twoQueues();
   const from = tango.log.tailSync();
   queue.pushSync(1, 2);
@@ -327,7 +324,7 @@ queues('a feed tells pushes, shifts and clears that have an effect', async () =>
   assert.equal(TangoQueue.describe([2]), { clear: true });
 });
 
-/** A worker of the queue, and what it has told. */
+/** A worker thread that uses the queue, and the elements that it has reported. */
 class Seat {
   readonly told: number[] = [];
   readonly ready: Promise<unknown>;
@@ -348,7 +345,7 @@ class Seat {
     });
   }
 
-  /** Wherever it stands. */
+  /** Terminates the worker at whatever point it has reached. */
   kill(): void {
     this.isKilled = true;
     void this.#worker.terminate();
@@ -356,7 +353,7 @@ class Seat {
 }
 
 inLongRun(queues)(
-  'producers and consumers are killed: nothing is lost, nothing is given twice',
+  'neither loses nor duplicates elements when producers and consumers are killed',
   async () => {
     const { queue } = await twoQueues();
     const moved = await tango.map<number, number>('moved by workers');
@@ -386,7 +383,7 @@ inLongRun(queues)(
     await within(DEADLINE_MS, 'the consumers', Promise.all(living.map(({ exit }) => exit)));
 
     assert.equal([...queue], []);
-    // Where the takers are faster, there may be none.
+    // `moved` may be empty if the takers were faster than the movers.
     assert.ok(
       [...moved.values()].every((times) => times === 1),
       'each is moved once',
@@ -397,8 +394,8 @@ inLongRun(queues)(
     const acknowledged = producers.flatMap(({ told }) => told);
     const found = new Set(given);
     const lost = acknowledged.filter((element) => !found.has(element));
-    assert.ok(lost.length <= 1, `what the taker that was killed had just been given: ${lost}`);
-    // What was under way when its producer died may have got there.
+    assert.ok(lost.length <= 1, `only the killed taker may lose an element: ${lost}`);
+    // A push that was in flight when its producer died may have reached the log.
     assert.ok(found.size - (acknowledged.length - lost.length) <= 2, 'one for each producer');
     for (const { told } of consumers) {
       for (let i = 0; i < 4; i++) {

@@ -15,8 +15,8 @@ type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | unde
  * A single value that all threads share. Open it with {@link Tango.register}.
  *
  * Every operation takes time proportional to the size of the value at most. In a transaction, `get` and
- * `compareAndSet` conflict with every change of the register, while `set` reads nothing. {@link
- * TangoObject} lists the errors that every object can throw.
+ * `compareAndSet` conflict with every change of the register, while `set` reads nothing.
+ * {@link TangoObject} lists the errors that every object can throw.
  */
 export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   static readonly typeName: string = 'register';

@@ -1,4 +1,4 @@
-/** Sets, by two clients on one thread that take turns. */
+/** Tests sets, with two clients on one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -18,7 +18,7 @@ async function twoSets() {
   return { tango, other, set, same };
 }
 
-sets('does what a Set does, and tells what it has changed', async () => {
+sets('behaves like a Set, and reports whether a call changed it', async () => {
   const { set, same } = await twoSets();
   const added = [set.add('a'), set.add(1), set.add('a'), set.add(undefined)];
   assert.equal(await Promise.all(added), [true, true, false, true]);
@@ -45,7 +45,7 @@ sets('does what a Set does, and tells what it has changed', async () => {
   assert.equal([same.size, [...same], same.has('a')], [0, [], false]);
 });
 
-sets('values of any kind are one when they look the same', async () => {
+sets('compares values of every type by content', async () => {
   const { tango, set, same } = await twoSets();
   const values = [{ a: [1] }, new Date(5), 5n, Number.NaN, new Map([[1, 2]]), '__proto__', null];
   for (const value of values) assert.is(set.addSync(value), true);
@@ -64,14 +64,14 @@ sets('values of any kind are one when they look the same', async () => {
   assert.equal([same.has({ a: [1] }), same.has({ a: [2] })], [false, true]);
 });
 
-sets('iteration is of one moment', async () => {
+sets('iterates over a snapshot', async () => {
   const { set } = await twoSets();
   for (const value of [1, 2, 3]) set.addSync(value);
   for (const value of set) set.deleteSync(4 - (value as number));
   assert.is(set.size, 0);
 });
 
-sets('the body of a transaction sees its own changes, and they are gone if it throws', async () => {
+sets('shows a transaction its own changes, and rolls them back if it throws', async () => {
   const { tango, set, same } = await twoSets();
   set.addSync(1);
   const body = (): void => {
@@ -116,7 +116,7 @@ sets('a read conflicts with changes of what was read', async () => {
       tango.transactSync(() => {
         read(set);
         if (runs++ === 0) change();
-        // Of what the set has, nothing would be committed.
+        // Add a new value each time: a transaction without an effective change would not commit anything.
         set.addSync(`${name}: ${change}`);
       });
       assert.is(runs, conflicts ? 2 : 1, `${name}: ${change}`);
@@ -124,28 +124,25 @@ sets('a read conflicts with changes of what was read', async () => {
   }
 });
 
-sets(
-  'a view that starts from a checkpoint is the same, and so are its past and its feed',
-  async () => {
-    const { tango, set } = await twoSets();
-    for (const value of ['b', { c: 1 }, 'a']) set.addSync(value);
-    const from = tango.log.tailSync();
-    await tango.checkpoint();
-    set.addSync('d');
-    set.deleteSync('b');
-    await set.clear();
-    set.addSync({ c: 1 });
-    const to = tango.log.tailSync();
-    const late = await logs.attach(tango);
-    const restored = await late.set<unknown>('set');
-    assert.equal([...restored], [{ c: 1 }]);
-    assert.is(restored.addSync({ c: 1 }), false);
-    const changes: unknown[] = [];
-    for await (const change of tango.changes({ from, to })) {
-      for (const { operation } of change.updates) changes.push(operation);
-    }
-    assert.equal(changes, [{ add: 'd' }, { delete: 'b' }, { clear: true }, { add: { c: 1 } }]);
-  },
-);
+sets('restores from a checkpoint, and reports its changes in a feed', async () => {
+  const { tango, set } = await twoSets();
+  for (const value of ['b', { c: 1 }, 'a']) set.addSync(value);
+  const from = tango.log.tailSync();
+  await tango.checkpoint();
+  set.addSync('d');
+  set.deleteSync('b');
+  await set.clear();
+  set.addSync({ c: 1 });
+  const to = tango.log.tailSync();
+  const late = await logs.attach(tango);
+  const restored = await late.set<unknown>('set');
+  assert.equal([...restored], [{ c: 1 }]);
+  assert.is(restored.addSync({ c: 1 }), false);
+  const changes: unknown[] = [];
+  for await (const change of tango.changes({ from, to })) {
+    for (const { operation } of change.updates) changes.push(operation);
+  }
+  assert.equal(changes, [{ add: 'd' }, { delete: 'b' }, { clear: true }, { add: { c: 1 } }]);
+});
 
 sets.run();
