@@ -67,9 +67,9 @@ async function runHere(args: readonly string[]): Promise<Ended> {
 }
 
 const SERVICE =
-  '([\\d.]+ ms|below [\\d.]+ ms|unknown, .*) without service, whole after \\d+ ms; .*';
+  '([\\d.]+ ms|below [\\d.]+ ms|unknown \\(.*\\)) without service, recovered after \\d+ ms; .*';
 const SEQUENCER_KILLED = new RegExp(
-  `^ +\\d\\.\\d s {2}sequencer killed: ${SERVICE}the next sequencer began on .*; epoch 1 → \\d+,`,
+  `^ +\\d\\.\\d s {2}sequencer killed: ${SERVICE}the new sequencer started on .*; epoch 1 → \\d+,`,
   'm',
 );
 /** On a busy machine the log may be whole again only when the load is over. */
@@ -78,9 +78,9 @@ const UNIT_KILLED = new RegExp(
   `^ +\\d\\.\\d s {2}unit \\d+ killed: ${SERVICE}; epoch \\d+ → \\d+, |^ {2}storage unit: ${SPARED}`,
   'm',
 );
-const TELLER = 'a thread that moves money';
+const TELLER = 'a load thread';
 const TELLER_KILLED = new RegExp(
-  `^ +\\d\\.\\d s {2}${TELLER} killed; another took its place$|^ {2}${TELLER}: ${SPARED}`,
+  `^ +\\d\\.\\d s {2}${TELLER} was killed and replaced$|^ {2}${TELLER}: ${SPARED}`,
   'm',
 );
 
@@ -92,7 +92,7 @@ cli('run moves money, kills on the way, checks everything and ends with ok', asy
   const seconds = amount('SECONDS', { short: 0.6, long: 7 });
   const args = ['run', '--accounts=50'];
   const out = await runUntil(args, seconds, EVERY_SEQUENCER_KILLED, /verified: [\d,]{2,} /);
-  assert.match(out, /50 accounts with 1000 each, 4 transfers under way per thread/);
+  assert.match(out, /50 accounts with 1000 each, 4 transfers in flight per thread/);
   // A short run may have ended before its first line of progress, which comes after a second.
   if (IS_LONG) assert.match(out, / transfers {3}(.* {3})?\d+\.\d % aborted {3}sum 50,000 {3}/);
   // The verdict first, then the figures of either link, then what happened.
@@ -111,7 +111,7 @@ cli('run moves money, kills on the way, checks everything and ends with ok', asy
   assert.match(out, /^ {2}verified: [\d,]{2,} transfers exactly once, \d+ of unknown outcome /m);
   assert.match(
     out,
-    /^ {2}the sum is 50,000 in [\d,]+ snapshots? of 3 threads and at the end of each, /m,
+    /^ {2}the sum is 50,000 in [\d,]+ snapshots? of 3 threads and in their final states, /m,
   );
   assert.match(out, /, and at \d positions? of history$/m);
 });
@@ -188,7 +188,7 @@ inLongRun(cli)(
     const out = await runUntil(args, 3, /unit \d+ killed/);
     assert.match(
       out,
-      /s {2}sequencer killed: .*; alone on its thread; the next sequencer began on /,
+      /s {2}sequencer killed: .*; alone on its thread; the new sequencer started on /,
     );
     // A spare that a losing attempt has wiped has its next id.
     assert.match(
@@ -242,11 +242,8 @@ for (const [args, message] of [
   [['simulate', '7'], 'simulate takes no arguments: "7"'],
   [['simulate', '--seed=-1'], '--seed must be an integer from 0 to 9007199254740991: --seed=-1'],
   [['simulate', '--steps', '0'], '--steps must be an integer from 1 to 1000000: --steps=0'],
-  [['simulate', '--trace'], '--trace is for one seed: name it with --seed'],
-  [
-    ['simulate', '--seed=7', '--seeds=9'],
-    '--seed is one seed and --seeds are many: leave one out: --seed=7',
-  ],
+  [['simulate', '--trace'], '--trace needs --seed'],
+  [['simulate', '--seed=7', '--seeds=9'], '--seed and --seeds cannot be combined: --seed=7'],
   [['bench', '--quik'], 'bench has no option --quik: did you mean --quick?'],
   [['bench', 'playbak'], 'bench has no experiment "playbak": did you mean playback?'],
 ] as const) {
@@ -317,8 +314,8 @@ cli('prints its version, and the defaults and ranges of its options', async () =
   const help = await runHere(['run', '--help']);
   assert.is(help.code, 0);
   const words = help.out.replace(/\s+/g, ' ');
-  assert.match(words, /--threads <n> threads that load the log, from 1 to 64 \(default: 2\)/);
-  assert.match(words, /--no-faults do not kill threads in the middle of the load/);
+  assert.match(words, /--threads <n> number of load threads, from 1 to 64 \(default: 2\)/);
+  assert.match(words, /--no-faults do not kill threads during the load/);
   assert.match(words, /--log-bytes <size> .*from 64KiB to 1GiB; .* \(default: 256MiB\)/);
 });
 

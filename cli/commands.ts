@@ -1,4 +1,4 @@
-/** The command line: `tangolog run`, `simulate`, `top`, and the tools for stores on disk. */
+/** The command line: `tangolog run`, `simulate`, `top`, and the store tools. */
 import { createRequire } from 'node:module';
 import { Command, CommanderError } from 'commander';
 import { nearestWord, show } from '../common/arguments.ts';
@@ -10,13 +10,16 @@ import { UsageError } from './text/option-values.ts';
 export const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 
-/** Further commands, for these arguments. `onExit`: takes an exit code other than 0. */
+/**
+ * Creates additional commands for the given arguments. A command calls `onExit` to set a non-zero exit
+ * code.
+ */
 export type MakeCommands = (
   args: readonly string[],
   onExit: (code: number) => void,
 ) => Promise<readonly Command[]>;
 
-/** Does what the arguments say; resolves to the exit code. Never rejects. */
+/** Parses the arguments and runs the command. Resolves to the exit code, and never rejects. */
 export async function runCommands(
   args: readonly string[],
   more: MakeCommands = async () => [],
@@ -45,7 +48,7 @@ export async function runCommands(
     if (error instanceof CommanderError && error.exitCode === 0) return 0;
     const usage = error instanceof UsageError || error instanceof CommanderError;
     if (!(error instanceof CommanderError)) console.error(messageOf(error));
-    // If there is no command, commander has already shown its help.
+    // If no command was given, commander has already printed the help.
     else if (error.code !== 'commander.help') console.error(explain(error, program, args));
     return usage ? EXIT_USAGE : EXIT_FAILED;
   }
@@ -57,14 +60,17 @@ function buildProgram(): Command {
       .description(
         'Tango over CORFU in one Node process: a shared log with streams on worker threads',
       )
-      // By the package's own name, which works in source, in dist and where it is installed.
+      // Resolving by package name works in the sources, in dist and in an installed package.
       .version(createRequire(import.meta.url)('tangolog/package.json').version)
       .helpCommand(false)
       .addCommand(runCommand())
   );
 }
 
-/** The command if the arguments ask for it; otherwise its line in the help, which loads nothing. */
+/**
+ * Loads the command if the arguments name it. Otherwise returns a stub with only its help summary, so that
+ * the command's modules are not loaded.
+ */
 export async function loadedFor(
   [asked]: readonly string[],
   name: string,
@@ -74,7 +80,7 @@ export async function loadedFor(
   return asked === name ? await make() : new Command(name).summary(summary);
 }
 
-/** Explains a wrong command line in one sentence. */
+/** Describes a usage error in one sentence. */
 function explain(error: CommanderError, program: Command, args: readonly string[]): string {
   const [, quoted = ''] = /'([^']*)'/.exec(error.message) ?? [];
   const name = args.find((arg) => !arg.startsWith('-'));
@@ -112,16 +118,16 @@ function excess(command: Command): string {
   return `${command.name()} takes ${most}: ${given}`;
 }
 
-/** What may have been meant. */
+/** Returns a message suffix that suggests the closest known word, or lists all known words. */
 export function hint(word: string, known: readonly string[]): string {
   const nearest = nearestWord(word, known);
   return nearest === undefined ? `: choose from ${known.join(', ')}` : `: did you mean ${nearest}?`;
 }
 
-/** Commands throw errors whose message says everything; for a bug, the stack is needed as well. */
+/** Returns the text to print for an error: its message, or its stack if the error looks like a bug. */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  // An error that crossed a thread has the original as its cause.
+  // An error from another thread has the original error as its cause.
   const origin = error.cause instanceof Error ? error.cause : error;
   const isBug = origin instanceof TypeError || origin instanceof RangeError;
   return isBug ? (origin.stack ?? origin.message) : error.message;

@@ -1,8 +1,11 @@
-/** Commands that may be interrupted, and then end in an orderly way. */
+/** Graceful shutdown of commands on a signal. */
 
 export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** `stop` is raised by the first of the signals. A second one has its usual effect. */
+/**
+ * Calls `run`, and aborts `stop` when one of the signals arrives. If the same signal arrives again, it has
+ * its default effect.
+ */
 export async function interruptible<T>(
   signals: readonly NodeJS.Signals[],
   run: (stop: AbortSignal) => Promise<T>,

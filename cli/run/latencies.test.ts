@@ -4,7 +4,7 @@ import { newLatencies, percentileOf, recordLatency } from './latencies.ts';
 
 const latencies = suite('latencies');
 
-latencies('percentiles cover what all threads have recorded in their clones', () => {
+latencies('percentiles include the latencies recorded by all threads', () => {
   const threads = [newLatencies(), newLatencies()];
   assert.is(percentileOf(threads, 50), 0);
   const clones = structuredClone(threads);
@@ -14,7 +14,7 @@ latencies('percentiles cover what all threads have recorded in their clones', ()
   }
 });
 
-latencies('a time out of range counts as the nearest one in it', () => {
+latencies('clamps an out-of-range latency', () => {
   const counts = newLatencies();
   for (const ms of [0, 1e9]) recordLatency(counts, ms);
   assert.is(percentileOf([counts], 50), 1);

@@ -1,11 +1,16 @@
-/** Latencies in shared memory. Not a histogram of perf_hooks: Deno cannot send one to another thread. */
+/**
+ * A latency histogram in shared memory. perf_hooks histograms are not used because Deno cannot send them to
+ * another thread.
+ */
 
-/** Buckets per power of two: a time is reported within 0.3 %. */
+/** Buckets per power of two, which gives a precision of 0.3 %. */
 const STEPS = 128;
-/** From a nanosecond to 18 minutes. */
+/** Covers one nanosecond to 18 minutes. */
 const BUCKETS = 40 * STEPS;
 
-/** A count for each bucket. One thread records; any thread may read. */
+/**
+ * Allocates a histogram with one count per bucket. One thread records into it, and any thread may read it.
+ */
 export function newLatencies(): Float64Array {
   return new Float64Array(new SharedArrayBuffer(BUCKETS * Float64Array.BYTES_PER_ELEMENT));
 }
@@ -14,7 +19,7 @@ export function recordLatency(counts: Float64Array, ms: number): void {
   counts[Math.min(Math.round(Math.log2(Math.max(ms * 1e6, 1)) * STEPS), BUCKETS - 1)]++;
 }
 
-/** The nanoseconds that `percent` of all latencies do not exceed; 0 if there are none. */
+/** Returns a percentile of the combined histograms in nanoseconds, or 0 if they are empty. */
 export function percentileOf(threads: readonly Float64Array[], percent: number): number {
   let total = 0;
   const upTo = Array.from({ length: BUCKETS }, (_, bucket) => {

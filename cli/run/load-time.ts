@@ -1,7 +1,7 @@
-/** How long threads have loaded the log: rounds count, the pauses between them do not. */
+/** Tracks how long the load has run, excluding the pauses between rounds. */
 import { setTimeout } from 'node:timers/promises';
 
-/** How often the main thread checks the clock and how the round is going. */
+/** How often the main thread checks whether the round should end. */
 const WATCH_MS = 10;
 
 export class LoadTime {
@@ -10,7 +10,7 @@ export class LoadTime {
   #beforeMs = 0;
   #startMs = 0;
 
-  /** `stop` ends the load early. */
+  /** Aborting `stop` ends the load early. */
   constructor(seconds: number, stop: AbortSignal) {
     this.wholeMs = seconds * 1000;
     this.#stop = stop;
@@ -33,7 +33,7 @@ export class LoadTime {
     this.#startMs = performance.now();
   }
 
-  /** Resolves when the time is up, or when `look` says that the round ends. */
+  /** Polls `look`, and resolves when it returns true or the time is up. */
   async watch(look: () => boolean): Promise<void> {
     while (!look() && !this.isOver) await setTimeout(WATCH_MS);
   }

@@ -1,11 +1,11 @@
-/** How much of the machine other processes take during a measurement: it limits what the figures say. */
+/** Measures the CPU use of other processes during a measurement, because it distorts the results. */
 import { cpus } from 'node:os';
 
-/** As a share of all cores; a smaller one is not mentioned. */
+/** The smallest load worth reporting, as a fraction of all cores. */
 export const SHARE_MIN = 0.1;
 
 interface Usage {
-  /** Milliseconds since some fixed moment. */
+  /** Milliseconds since an arbitrary origin. */
   readonly nowMs: number;
   /** Idle milliseconds, summed over all cores. */
   readonly idleMs: number;
@@ -17,23 +17,28 @@ export class OtherLoad {
   readonly #before = readUsage();
 
   /**
-   * What others have taken since then, 0 … 1. `childrenMs`: processor time of children that do not count.
+   * Returns the fraction of the machine that other processes have used since construction, from 0 to 1.
+   *
+   * @param childrenMs The CPU time of child processes, which counts as this process's own.
    */
   share(childrenMs = 0): number {
     const now = readUsage();
     return othersShare(this.#before, { ...now, ownMs: now.ownMs + childrenMs }, this.#cores);
   }
 
-  /** A sentence for the report; undefined: the machine was free for this process. */
+  /** Returns a warning for the report, or undefined if other processes used little CPU. */
   describe(): string | undefined {
     const share = this.share();
     if (!(share > SHARE_MIN)) return undefined;
     const percent = Math.round(100 * share);
-    return `Other processes took ${percent} % of this machine: it can do more.`;
+    return `Other processes used ${percent} % of this machine, so the rates may be too low.`;
   }
 }
 
-/** The time that was neither idle nor this process's own; it includes what a hypervisor gave to others. */
+/**
+ * Returns the fraction of CPU time that was neither idle nor used by this process. It includes time stolen
+ * by a hypervisor.
+ */
 export function othersShare(before: Usage, after: Usage, cores: number): number {
   const allMs = (after.nowMs - before.nowMs) * cores;
   const idleMs = after.idleMs - before.idleMs;

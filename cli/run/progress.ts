@@ -1,10 +1,10 @@
-/** A line that says how a job is doing: rewritten in place on a terminal, otherwise one line per second. */
+/** A progress line. It is updated in place on a terminal, and printed once per second elsewhere. */
 
 const TERMINAL_MS = 100;
 const PLAIN_MS = 1000;
 const COLUMNS_USUAL = 80;
 
-/** Where the lines are written, such as process.stdout. */
+/** The output stream, such as process.stdout. */
 export interface ProgressStream {
   readonly isTTY?: boolean;
   readonly columns?: number;
@@ -16,14 +16,14 @@ export class Progress {
   readonly #line: () => string;
   readonly #timer: NodeJS.Timeout;
 
-  /** Starts immediately. `line` is called whenever the text is to be shown. */
+  /** Starts the timer immediately. `line` is called for each update. */
   constructor(stream: ProgressStream, line: () => string) {
     this.#stream = stream;
     this.#line = line;
     this.#timer = setInterval(() => this.#show(), stream.isTTY ? TERMINAL_MS : PLAIN_MS);
   }
 
-  /** Ends the line; nothing more is shown. */
+  /** Stops the updates, and erases the line on a terminal. */
   stop(): void {
     clearInterval(this.#timer);
     if (this.#stream.isTTY) this.#stream.write('\r\x1b[2K');
@@ -41,7 +41,7 @@ export function showLine(stream: ProgressStream, text: string): void {
   stream.write(`\r\x1b[2K${text.slice(0, columns - 1)}`);
 }
 
-/** How often something happened per second since the previous call of `perSecond`. */
+/** Computes the rate of a counter between consecutive calls of `perSecond`. */
 export class RateMeter {
   #before = 0;
   #beforeMs = performance.now();

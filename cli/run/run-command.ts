@@ -1,4 +1,4 @@
-/** `tangolog run`: its options, and how it ends. */
+/** The `tangolog run` command: its options, their validation, and its help. */
 import { availableParallelism } from 'node:os';
 import { Command, Option } from 'commander';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -29,22 +29,25 @@ import { introduce, summarise } from './run-report.ts';
 
 const LOG_BYTES: Bounds = { min: UNIT_BYTES_MIN, max: 2 ** 30 };
 const LOG_BYTES_USUAL = 256 * 2 ** 20;
-/** This many chunks for each thread, and for the threads of the log: none has to wait for another's. */
+/**
+ * A unit needs this many chunks per thread, including the log's own threads, so that no thread has to wait
+ * for a chunk.
+ */
 const CHUNKS_PER_THREAD = 4;
 const OTHER_THREADS = 2;
 
 const WORKLOADS = ['money', 'log'] as const;
-/** Operations that each thread keeps under way. */
+/** The default number of operations in flight per thread. */
 const WINDOW_USUAL = { money: 4, log: 64 } as const;
 
-/** The options as commander collects them. */
+/** The options as parsed by commander. */
 interface RunFlags extends Omit<RunOptions, 'link'> {
   readonly workload: (typeof WORKLOADS)[number];
-  /** If missing: one link after the other. */
+  /** If omitted, the run uses each link in turn. */
   readonly link?: Link;
   readonly accounts: number;
   readonly entryBytes: number;
-  /** If missing: the default of the workload. */
+  /** If omitted, the workload's default applies. */
   readonly window?: number;
   readonly streams: number;
 }
@@ -54,9 +57,9 @@ const OPTIONS_OF = { money: ['accounts', 'directory'], log: ['entryBytes', 'stre
 
 export function runCommand(): Command {
   const command = new Command('run')
-    .summary('move money, or load a log, from several threads, and verify everything')
+    .summary('stress-test a log from several threads, and verify the result')
     .description(
-      'the main job: moves money, or loads a log, from several threads, verifies it all and reports rates',
+      'loads a log from several threads, kills threads, verifies the result and reports rates',
     );
   const add = (flag: string, what: string, min: number, max: number, usual?: number): void => {
     const text = `${what}, from ${min} to ${max}`;
@@ -64,43 +67,43 @@ export function runCommand(): Command {
   };
   command.option(
     '--workload <name>',
-    'money: transfers between accounts in transactions; log: appends, and streams played back',
+    'money: transfers between accounts in transactions; log: appends and stream playback',
     wordOption('--workload', WORKLOADS),
     'money',
   );
-  add('--threads', 'threads that load the log', 1, 64, 2);
+  add('--threads', 'number of load threads', 1, 64, 2);
   const seconds = numberOption('--seconds', { min: 0.1, max: 86_400 });
   command.option('--seconds <n>', 'seconds of load, from 0.1 to 86400', seconds, 30);
   const usual = `${WINDOW_USUAL.money} transfers, ${WINDOW_USUAL.log} appends`;
-  const window = `transfers or appends that each thread keeps under way (default: ${usual})`;
+  const window = `transfers or appends in flight per thread (default: ${usual})`;
   add('--window', window, 1, 4096);
   add('--accounts', 'money: number of accounts', 2, 10_000, 1000);
   add('--entry-bytes', 'log: bytes per entry', ENTRY_BYTES_MIN, 2 ** 20, 64);
   add('--streams', 'log: streams that all threads append to', 1, 1024, 4);
   command.option(
     '--link <name>',
-    'mailbox: threads ask the actors of the log; direct: they take the steps themselves ' +
+    "mailbox: threads message the log's actors; direct: threads use shared memory " +
       '(default: half of the time each)',
     wordOption('--link', LINKS),
   );
   add('--units', 'storage units, a multiple of --replicas', 1, 64, 2);
-  add('--replicas', 'units that keep a copy of each entry', 1, 8, 2);
+  add('--replicas', 'copies of each entry', 1, 8, 2);
   const actorThreads = actorThreadsFor(availableParallelism());
   add('--actor-threads', 'threads for the sequencer and the units', 1, 64, actorThreads);
   const sizes = `from ${showBytes(LOG_BYTES.min)} to ${showBytes(LOG_BYTES.max)}`;
   command.addOption(
     new Option(
       '--log-bytes <size>',
-      `limit of each chain, ${sizes}; with --directory, none by default`,
+      `size limit per chain, ${sizes}; no limit by default with --directory`,
     )
       .argParser(bytesOption('--log-bytes', LOG_BYTES))
       .default(LOG_BYTES_USUAL, showBytes(LOG_BYTES_USUAL)),
   );
   command.option(
     '--directory <path>',
-    'money: keeps the accounts on disk, and goes on with those that are there',
+    'money: store the accounts on disk, and continue with any existing accounts',
   );
-  command.option('--no-faults', 'do not kill threads in the middle of the load');
+  command.option('--no-faults', 'do not kill threads during the load');
   command.addHelpText('after', HELP);
   return command.action(async (flags: RunFlags) => {
     const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
@@ -112,27 +115,25 @@ export function runCommand(): Command {
 }
 
 const HELP = `
-Without --link, half of the load goes over the direct link and the other half over the mailbox link,
-each in a log of its own.
+Without --link, the load runs for half of the time over the direct link and for the other half over
+the mailbox link, each in a separate log.
 
-After a third of the load, the thread of the sequencer is killed, and after two thirds that of a
-storage unit: the log has to recover by itself. If there is only one actor thread, both live there and
-die together.
+The sequencer's thread is killed after a third of the load, and a storage unit's thread after two
+thirds. The log must recover by itself. With a single actor thread, both die together.
 
-Money: half-way through, one of the threads that move money is killed, too, and another one takes
-its place. With --directory the whole process may be killed as well: started again, it checks what
-is there, and goes on. The sum of all accounts must be the same in every snapshot that any thread
-reads meanwhile, in all threads at the end, and in history. Every acknowledged transfer must exist
-exactly once, and one whose thread was killed at most once. The balances must be what these
-transfers make.
+Money: one load thread is also killed halfway through, and replaced. With --directory, you can kill
+the whole process: when restarted, it verifies the store and continues. The sum of all accounts must
+be the same in every snapshot, in every thread's final state, and in history. Every acknowledged
+transfer must exist exactly once, and a transfer whose thread was killed at most once. The balances
+must match these transfers.
 
-Log: the content of every entry follows from its thread and number. At the end, and whenever the log is
-60 % full, the threads pause. Each acknowledged entry is read back from every replica. Each stream is
-compared with a full scan, both played by its backpointers and as it was played live. Only then is the
-log trimmed.
+Log: each entry's content is derived from its thread and sequence number. At the end, and whenever the
+log is 60 % full, the threads pause. Each acknowledged entry is read back from every replica. Each
+stream is compared with a full scan, both through its backpointers and as it was played live. Only
+then is the log trimmed.
 
-An interrupt ends the load early; what was done until then is still verified.
-Exit: 0 verified, 1 a check or a thread failed, 2 wrong usage.`;
+An interrupt stops the load early; the completed work is still verified.
+Exit: 0 verified, 1 a check or a thread failed, 2 usage error.`;
 
 async function runLog(flags: RunFlags): Promise<void> {
   const { streams, entryBytes, window = WINDOW_USUAL.log, link, ...rest } = flags;
@@ -141,7 +142,7 @@ async function runLog(flags: RunFlags): Promise<void> {
   await runOverLinks(flags, {
     what: [
       `entries of ${entryBytes} bytes`,
-      `${window} appends under way per thread`,
+      `${window} appends in flight per thread`,
       count(streams, 'shared stream'),
     ],
     run: (one, stop) => runLogJob({ ...options, ...one }, process.stdout, stop),
@@ -155,7 +156,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
   const { window = WINDOW_USUAL.money, link, ...rest } = flags;
   checkSizes(flags, MONEY_ENTRY_BYTES);
   if (flags.directory !== undefined) {
-    // It brings two hundred modules, which every other command would wait for.
+    // Imported lazily, because it loads about two hundred modules that would slow down every other command.
     const { checkFoundStore } = await import('./money/found-store.ts');
     const { directory } = flags;
     await withProgress('checking the store', (report) => checkFoundStore(directory, report));
@@ -164,25 +165,28 @@ async function runMoney(flags: RunFlags): Promise<void> {
   await runOverLinks(flags, {
     what: [
       `${count(flags.accounts, 'account')} with ${OPENING_BALANCE} each`,
-      `${count(window, 'transfer')} under way per thread`,
+      `${count(window, 'transfer')} in flight per thread`,
     ],
     run: (one, stop) => runMoneyJob({ ...options, ...one }, process.stdout, stop),
     verdict: (transfers) =>
-      `${count(transfers, 'transfer')} verified, each there exactly once, and the sum never changed`,
+      `${count(transfers, 'transfer')} verified, each applied exactly once, and the sum never changed`,
     rates: ['transfers/s'],
   });
 }
 
 interface Workload {
-  /** How it describes itself. */
+  /** Phrases that describe the workload in the report's header. */
   readonly what: readonly string[];
   run(one: Pick<RunOptions, 'link' | 'seconds'>, stop: AbortSignal): Promise<LinkReport>;
   verdict(verified: number): string;
-  /** The names of its rates. */
+  /** The column headings of the workload's rates. */
   readonly rates: readonly string[];
 }
 
-/** One link after the other, in equal parts of the time. After an interrupt, what was done is reported. */
+/**
+ * Runs the workload over each link in turn, for equal shares of the time, and prints the report. After an
+ * interrupt, the report covers the completed work.
+ */
 async function runOverLinks(flags: RunFlags, workload: Workload): Promise<void> {
   const links = flags.link === undefined ? LINKS : [flags.link];
   console.log(introduce(flags, links, workload.what));
@@ -198,7 +202,7 @@ async function runOverLinks(flags: RunFlags, workload: Workload): Promise<void> 
   console.log(summarise(reports, workload.verdict(verified), workload.rates, others.describe()));
 }
 
-/** Throws UsageError for an option of another workload. */
+/** Throws UsageError if an option of another workload was given. */
 function checkWorkload(workload: RunFlags['workload'], isGiven: (name: string) => boolean): void {
   for (const other of WORKLOADS) {
     if (other === workload) continue;
@@ -208,7 +212,7 @@ function checkWorkload(workload: RunFlags['workload'], isGiven: (name: string) =
   }
 }
 
-/** Checks what concerns several options at once. Throws UsageError. */
+/** Validates the options that depend on each other. Throws UsageError. */
 function checkSizes(flags: RunFlags, entryBytes: number): void {
   const { units, replicas, threads, logBytes } = flags;
   if (units % replicas !== 0) {
@@ -224,10 +228,10 @@ function checkSizes(flags: RunFlags, entryBytes: number): void {
   throw new UsageError(`--log-bytes must be ${range} ${why}: --log-bytes=${showBytes(logBytes)}`);
 }
 
-/** Whether a unit has enough chunks for all threads that lease some. */
+/** Returns true if a unit of this size has enough chunks for all threads to lease. */
 function fits(logBytes: number, threads: number, entryBytes: number): boolean {
   const footprint = entryFootprint(entryBytes, STREAMS_PER_ENTRY_MAX, 4);
-  // Fewer than two chunks do not make a unit.
+  // A unit needs at least two chunks.
   if (logBytes < 4 * footprint) return false;
   const { chunkCount } = unitSizes(logBytes, footprint);
   return chunkCount >= CHUNKS_PER_THREAD * (threads + OTHER_THREADS);

@@ -1,10 +1,11 @@
 /**
- * What both jobs of `tangolog run` do: rounds of load, each of them verified.
+ * The base class of both `tangolog run` workloads. It runs the load in rounds, and verifies each round:
  *
- *   load ──▶ pause ──▶ whole ──▶ verify ──▶ forget what was verified ──▶ load …
+ *   load ──▶ pause ──▶ recover ──▶ verify ──▶ discard the verified data ──▶ load …
  *
- * Threads of the log are killed in the middle of the load (faults.ts); nothing is verified before every chain
- * has its replicas again. Nothing is forgotten before it is verified, so a run of any length verifies it all.
+ * faults.ts kills log threads during the load. Verification starts only when every chain is fully
+ * replicated again. Data is discarded only after it is verified, so a run of any length is verified
+ * completely.
  */
 import { LogMemory } from '../../actors/log-memory.ts';
 import { open, type Tango } from '../../index.ts';
@@ -24,37 +25,37 @@ export type Link = (typeof LINKS)[number];
 export interface RunOptions {
   readonly link: Link;
   readonly threads: number;
-  /** Seconds of load; the pauses in which the log is verified do not count. */
+  /** The duration of the load, excluding the pauses for verification. */
   readonly seconds: number;
   readonly units: number;
   readonly replicas: number;
   readonly actorThreads?: number;
-  /** The limit of each chain; Infinity: none. */
+  /** The size limit per chain, or Infinity for no limit. */
   readonly logBytes: number;
-  /** Whether threads are killed in the middle of the load. */
+  /** Whether threads are killed during the load. */
   readonly faults: boolean;
-  /** Where the log is kept, and may be already; undefined: in memory alone. */
+  /** The directory of a new or existing store. If undefined, the log is in memory. */
   readonly directory?: string;
 }
 
 /** The result of a run over one link. */
 export interface LinkReport {
   readonly link: Link;
-  /** How long the load lasted. */
+  /** The duration of the load, as text. */
   readonly load: string;
   /**
-   * p50, p99, p99.9 and the longest, as text: of appends, or of transfers with their attempts that ended in
-   * conflict.
+   * The p50, p99, p99.9 and maximum latency of appends or transfers, as text. A transfer's latency includes
+   * its retries.
    */
   readonly latency: readonly string[];
   readonly events: readonly RunEvent[];
-  /** Victims that were not killed, because the load ended first. */
+  /** The targets that were not killed because the load ended first. */
   readonly spared: readonly string[];
-  /** How many entries, or transfers. */
+  /** The number of verified entries or transfers. */
   readonly verified: number;
-  /** As text, for a table. */
+  /** The rates, formatted for a table. */
   readonly rates: readonly string[];
-  /** Further sentences. */
+  /** Additional lines for the report. */
   readonly details: readonly string[];
 }
 
@@ -67,13 +68,14 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
     replicas,
     logBytes,
     entryBytesMax,
-    // The main thread, and a thread that starts before the exit of another has been noticed.
+    // One extra slot for the main thread, and one for a replacement that starts before the killed thread's
+    // exit is noticed.
     attachMax: threads + 2,
     ...(actorThreads === undefined ? {} : { actorThreads }),
   });
 }
 
-/** What the progress line says besides time, phase and news. */
+/** The workload's own parts of the progress line. */
 export interface JobFigures {
   readonly rates: readonly string[];
   readonly others: readonly string[];
@@ -93,7 +95,7 @@ export abstract class RunJob<
   #phase: 'load' | 'verify' = 'load';
   #rounds = 0;
 
-  /** `stop` ends the load early. */
+  /** Aborting `stop` ends the load early. */
   constructor(
     tango: Tango,
     options: RunOptions,
@@ -110,15 +112,18 @@ export abstract class RunJob<
     this.#link = options.link;
   }
 
-  /** Lets the threads load the log until the round ends. */
+  /** Runs the load until the round ends. */
   protected abstract loadRound(): Promise<void>;
-  /** Checks the round, while no thread changes anything. */
+  /** Verifies the round while all load threads are paused. */
   protected abstract verify(): Promise<void>;
-  /** Makes room for the next round. */
+  /** Discards the verified data to free space for the next round. */
   protected abstract forget(): Promise<void>;
   protected abstract figures(full: string): JobFigures;
 
-  /** Runs until the time is up or `stop`. Rejects if a check or a thread fails. No thread is left behind. */
+  /**
+   * Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. All load threads
+   * have exited when it settles.
+   */
   async run(stream: ProgressStream): Promise<void> {
     const progress = new Progress(stream, () => this.#describe());
     try {
@@ -140,7 +145,7 @@ export abstract class RunJob<
     }
   }
 
-  /** How full the fullest unit is, by slots or by chunks: from 0 to 1. */
+  /** Returns the fill level of the fullest unit, from 0 to 1, by slots or by chunks, whichever is higher. */
   protected fullness(): number {
     const shares = this.tango.stats().log.units.map((stats) => {
       const { slots } = this.memory.unit(stats.unit);
@@ -150,7 +155,7 @@ export abstract class RunJob<
     return Math.max(...shares);
   }
 
-  /** `own`: what only the workload knows. */
+  /** Completes the workload's own results with the fields that all workloads share. */
   protected linkReport(own: Pick<LinkReport, 'verified' | 'rates' | 'details'>): LinkReport {
     const early = this.time.stoppedEarly ? ', stopped early' : '';
     const seconds = (this.time.elapsedMs / 1000).toFixed(1);
@@ -165,7 +170,10 @@ export abstract class RunJob<
     };
   }
 
-  /** On disk the units hold only a window of the log, so their fullness says nothing about its size. */
+  /**
+   * Describes the log's size. On disk, the units hold only a window of the log, so their fill level would
+   * be misleading.
+   */
   #describeSize(): string {
     const { memory } = this;
     if (!memory.sizes.hasWindow) return `log ${Math.round(this.fullness() * 100)} % full`;

@@ -1,11 +1,11 @@
-/** What `tangolog run` says: the verdict and the figures, then what happened over each link. */
+/** The output of `tangolog run`: a header, the verdict and results, and a timeline for each link. */
 import { count } from '../text/counted-words.ts';
 import { describeMachine, readMachine } from '../text/machine.ts';
 import { showBytes } from '../text/option-values.ts';
 import { textTable } from '../text/table.ts';
 import type { Link, LinkReport, RunOptions } from './run-job.ts';
 
-/** `what`: how the workload describes itself. */
+/** Formats the header. `what` holds the phrases that describe the workload. */
 export function introduce(
   { threads, units, replicas, logBytes, faults }: Omit<RunOptions, 'link'>,
   links: readonly Link[],
@@ -16,12 +16,17 @@ export function introduce(
     `${count(threads, 'thread')} over the ${links.join(' link, then the ')} link`,
     `${count(units, 'unit')} ${size} in chains of ${replicas}`,
     ...what,
-    faults ? 'threads killed on the way' : 'no threads killed',
+    faults ? 'threads killed during the load' : 'no threads killed',
   ];
   return `${wrap(describeMachine(readMachine()))}\n${wrap(parts.join(', '))}`;
 }
 
-/** `rates`: the names of each report's rates. `busy`: what else the machine was doing. */
+/**
+ * Formats the final report.
+ *
+ * @param rates The column headings of each report's rates.
+ * @param busy A warning about other load on the machine, if any.
+ */
 export function summarise(
   reports: readonly LinkReport[],
   verdict: string,
@@ -43,7 +48,7 @@ export function summarise(
   return lines.join('\n');
 }
 
-/** Breaks `text` between words at the width of the terminal. `indent`: spaces before further lines. */
+/** Wraps `text` at the terminal's width, and indents continuation lines by `indent` spaces. */
 export function wrap(
   text: string,
   indent = 0,

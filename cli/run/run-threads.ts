@@ -1,4 +1,4 @@
-/** The load threads of `tangolog run`, as the main thread sees them, whatever their load is. */
+/** The main thread's handle on the load threads of `tangolog run`, for any workload. */
 
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { type Controlled, connectControl } from '../../actors/control.ts';
@@ -12,17 +12,17 @@ import { newLatencies, percentileOf } from './latencies.ts';
 import type { RunThreadControl, RunThreadData } from './serve-load.ts';
 import { ServiceMarks } from './silences.ts';
 
-/** A thread that has not left after this long is terminated. */
+/** A thread that has not exited this long after leave() is terminated. */
 const LEAVE_MS_MAX = 2000;
 
 export interface RunThreadsOptions<Names extends readonly string[], Workload> {
-  /** The entry file of the threads, which calls serveLoad(). */
+  /** The threads' entry module, which calls serveLoad(). */
   readonly entry: URL;
   readonly tango: TangoHandle;
   readonly threads: number;
-  /** What every thread must agree on; structured-cloneable. */
+  /** The parameters shared by all threads. Must be structured-cloneable. */
   readonly workload: Workload;
-  /** The names of their counters. */
+  /** The names of the threads' counters. */
   readonly names: Names;
 }
 
@@ -42,9 +42,9 @@ export class RunThreads<
   readonly #counters: CounterTable<Names>;
   readonly #counterBytes: SharedArrayBuffer;
   readonly #latencies: readonly Float64Array[];
-  /** Acknowledgements of all threads. */
+  /** The acknowledgement times of all threads. */
   readonly marks = new ServiceMarks();
-  /** What a thread threw outside its answers: why it has exited. */
+  /** The first uncaught error of a thread, which explains why the thread exited. */
   #failure: unknown;
 
   constructor(options: RunThreadsOptions<Names, Workload>) {
@@ -61,50 +61,53 @@ export class RunThreads<
     await this.#tellAll((control) => control.attached());
   }
 
-  /** If the thread has exited, the error that it threw says more than the fact that it is gone. */
+  /**
+   * Calls a method of one thread. If a thread has crashed, rejects with its uncaught error, which is more
+   * informative than the failed call.
+   */
   ask<T>(thread: number, question: (control: Controlled<Control>) => Promise<T>): Promise<T> {
     const answer = question(this.#threads[thread].control);
     return answer.catch((error) => Promise.reject(this.#failure ?? error));
   }
 
-  /** Asks every thread: one promise each. */
+  /** Calls a method of every thread, and returns one promise per thread. */
   askAll<T>(question: (control: Controlled<Control>) => Promise<T>): Promise<T>[] {
     return this.#threads.map((_, thread) => this.ask(thread, question));
   }
 
-  /** Ends a round: every thread stops once everything it has under way is done. */
+  /** Ends the round. Each thread stops once its operations in flight have completed. */
   async pause(): Promise<void> {
     await this.#tellAll((control) => control.pause());
   }
 
-  /** The sums over all threads, with a short delay. */
+  /** Returns the counters summed over all threads. They may lag slightly. */
   counts(): CounterValues<Names[number]> {
     return this.#counters.sum();
   }
 
-  /** A percentile over all threads, in nanoseconds. */
+  /** Returns a latency percentile over all threads, in nanoseconds. */
   latency(percent: number): number {
     return percentileOf(this.#latencies, percent);
   }
 
-  /** Ends a thread, whatever it is doing; settles after its last instruction. Then a successor may start. */
+  /** Terminates a thread and resolves once it has exited. Only then may a replacement start. */
   async kill(thread: number): Promise<void> {
     const { worker, exited } = this.#threads[thread];
     await worker.terminate();
     await exited;
   }
 
-  /** Starts a thread in the place of one that was killed. */
+  /** Starts a replacement for a killed thread. */
   succeed(thread: number): void {
     this.#threads[thread] = this.#start(thread);
   }
 
-  /** Every thread detaches and ends by itself; one that does not is terminated. */
+  /** Asks every thread to detach and exit, and terminates any thread that does not. */
   async leave(): Promise<void> {
     await Promise.all(
       this.#threads.map(async ({ control, worker, exited }) => {
         const late = setTimeout(() => worker.terminate(), LEAVE_MS_MAX);
-        // A thread that has died already has left.
+        // The call fails if the thread has already died, which is fine.
         await control.leave().catch(() => {});
         await exited;
         clearTimeout(late);
@@ -112,7 +115,7 @@ export class RunThreads<
     );
   }
 
-  /** Ends all threads, whatever they are doing; settles after their last instructions. */
+  /** Terminates all threads, and resolves once they have exited. */
   async terminate(): Promise<void> {
     await Promise.all(this.#threads.map((_, thread) => this.kill(thread)));
   }

@@ -1,4 +1,4 @@
-/** What a load thread of `tangolog run` does first: it attaches, and offers its load to the main thread. */
+/** The startup of a load thread of `tangolog run`: it attaches, and exposes its load to the main thread. */
 import { type MessagePort, workerData } from 'node:worker_threads';
 import { exposeControl } from '../../actors/control.ts';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
@@ -6,7 +6,7 @@ import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
 import { recordLatency } from './latencies.ts';
 import { ServiceMarks } from './silences.ts';
 
-/** The startup message. */
+/** A load thread's `workerData`. */
 export interface RunThreadData<Workload> {
   readonly tango: TangoHandle;
   readonly workload: Workload;
@@ -17,7 +17,7 @@ export interface RunThreadData<Workload> {
   readonly control: MessagePort;
 }
 
-/** What a load is made of. */
+/** The dependencies of a load. */
 export interface LoadParts<Workload, Name extends string> {
   readonly tango: Tango;
   readonly workload: Workload;
@@ -27,18 +27,18 @@ export interface LoadParts<Workload, Name extends string> {
   readonly marks: ServiceMarks;
 }
 
-/** What the main thread can ask of any load. */
+/** The methods that the main thread can call on any load. */
 export interface RunThreadControl {
-  /** Answered once the thread is attached. */
+  /** Does nothing. The call completes once the thread is attached. */
   attached(): void;
-  /** load() resolves once everything under way has ended. */
+  /** Stops the load. load() resolves once all operations in flight have completed. */
   pause(): void;
   leave(): Promise<void>;
 }
 
 type RunLoad = Omit<RunThreadControl, 'leave'>;
 
-/** What one thread does until it is told to pause. */
+/** The base class of one thread's load, which runs until it is paused. */
 export abstract class Load<Workload, Name extends string> implements RunLoad {
   protected readonly parts: LoadParts<Workload, Name>;
   protected isLoading = false;
@@ -53,7 +53,9 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
     this.isLoading = false;
   }
 
-  /** Resolves once all of the loops have ended, which they do when `isLoading` is false. */
+  /**
+   * Starts the loops, and resolves when all have returned. Each loop must return once `isLoading` is false.
+   */
   protected async loadUntilPause(loops: () => Promise<void>[]): Promise<void> {
     this.parts.marks.mark(performance.now());
     this.isLoading = true;
@@ -65,7 +67,7 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
     this.parts.counters.publish();
   }
 
-  /** Something was acknowledged that began at `startMs`. */
+  /** Records the acknowledgement of an operation that started at `startMs`. */
   protected acknowledged(startMs: number): void {
     const nowMs = performance.now();
     recordLatency(this.parts.latency, nowMs - startMs);
@@ -73,7 +75,10 @@ export abstract class Load<Workload, Name extends string> implements RunLoad {
   }
 }
 
-/** Does not block: the open port keeps the thread alive. */
+/**
+ * Attaches to the log and serves the main thread's calls. Resolves after setup; the open port keeps the
+ * thread alive.
+ */
 export async function serveLoad<Workload, const Names extends readonly string[]>(
   names: Names,
   make: (parts: LoadParts<Workload, Names[number]>) => RunLoad | Promise<RunLoad>,
@@ -89,7 +94,7 @@ export async function serveLoad<Workload, const Names extends readonly string[]>
     latency: data.latency,
     marks: new ServiceMarks(data.marks),
   });
-  // The port is closed only after the answer has been sent.
+  // Close the port only after the reply has been sent.
   const leave = () => tango.close().then(() => void setImmediate(() => control.close()));
   exposeControl<RunThreadControl>(Object.assign(load, { leave }), control);
 }

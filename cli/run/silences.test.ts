@@ -4,7 +4,7 @@ import { processMs, ServiceMarks } from './silences.ts';
 
 const silences = suite('silences');
 
-/** With marks of two threads, whose clocks begin at 1000 and 2000. */
+/** Returns the marks of two threads whose clock offsets are 1000 and 2000. */
 function marked(one: readonly number[], other: readonly number[] = []): ServiceMarks {
   const marks = new ServiceMarks(undefined, 1000);
   for (const ms of one) marks.mark(ms);
@@ -13,25 +13,25 @@ function marked(one: readonly number[], other: readonly number[] = []): ServiceM
   return marks;
 }
 
-silences('a gap is what no thread interrupts, and counts in full if it began before', () => {
+silences('a gap has no mark of any thread, and counts in full if it started earlier', () => {
   assert.equal(marked([1, 9], [3, 7]).look(1005, 1020), { lastMs: 1009, gapMs: 4 });
   assert.equal(marked([1, 9]).look(1005, 1020), { lastMs: 1009, gapMs: 8 });
   assert.equal(marked([1, 9, 11]).look(1010, 1020), { lastMs: 1011, gapMs: 2 });
 });
 
-silences('what has not ended is left out, and what is short is none', () => {
+silences('ignores gaps that are unfinished or too short', () => {
   assert.equal(marked([1, 5]).look(1005, 1020), { lastMs: 1005, gapMs: 0 });
   const busy = Array.from({ length: 100 }, (_, i) => i / 10);
   assert.is(marked([0, 9.9], busy).look(1001, 1020).gapMs, 0);
 });
 
-silences('marks of an earlier round do not count', () => {
+silences('ignores marks from an earlier lap', () => {
   const roundMs = 2 ** 18 / 8;
   const marks = marked([1, 3, 5, roundMs + 1]);
   assert.equal(marks.look(1002 + roundMs, 1010 + roundMs), { lastMs: 1001 + roundMs, gapMs: 0 });
 });
 
-silences('by default a thread is on the clock of the process', () => {
+silences('uses the process clock by default', () => {
   const beforeMs = processMs();
   const marks = new ServiceMarks();
   marks.mark(performance.now());

@@ -1,22 +1,22 @@
 /**
- * Gaps in service: stretches of time in which no append of any thread was acknowledged. The threads share a
- * strip of memory, on which each acknowledgement leaves a mark at its time:
+ * Detects gaps in service: intervals in which no thread had an append acknowledged. The threads share a
+ * ring buffer with one slot per time interval, and each acknowledgement marks its slot:
  *
  *   thread 0   | ||  |          | | |
  *   thread 1   |  || |  |         ||
- *   strip      | ||| |  |·······| |||
+ *   buffer     | ||| |  |·······| |||
  *
- * The strip goes round. A mark is the number of its round, so that those of earlier ones do not count.
+ * A mark holds the number of the buffer's current lap, so that marks from earlier laps are ignored.
  */
 
-/** A thread hears of its appends in batches: shorter silences mean nothing. */
+/** The shortest gap that is reported. Acknowledgements arrive in batches, so shorter gaps are meaningless. */
 export const SILENCE_MS_MIN = 0.25;
-/** The time that one place on the strip stands for. */
+/** The time that one slot covers. */
 const PLACE_MS = SILENCE_MS_MIN / 2;
-/** Half a minute. */
+/** The number of slots, which cover about half a minute. */
 const PLACES = 2 ** 18;
 
-/** Milliseconds on the clock of the process: the same in all its threads. */
+/** Returns milliseconds on the process clock, which all threads share. */
 export function processMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
@@ -24,7 +24,7 @@ export function processMs(): number {
 export class ServiceMarks {
   readonly buffer: SharedArrayBuffer;
   readonly #marks: Uint8Array;
-  /** The offset from performance.now() of this thread to the clock of the process. */
+  /** The offset from this thread's performance.now() to the process clock. */
   readonly #offsetMs: number;
 
   constructor(buffer = new SharedArrayBuffer(PLACES), offsetMs = processMs() - performance.now()) {
@@ -33,15 +33,20 @@ export class ServiceMarks {
     this.#offsetMs = offsetMs;
   }
 
-  /** An append was acknowledged, or a thread begins to append. `nowMs`: that of performance.now(). */
+  /**
+   * Records that an append was acknowledged, or that a thread started its load.
+   *
+   * @param nowMs The value of performance.now().
+   */
   mark(nowMs: number): void {
     const place = placeAt(nowMs + this.#offsetMs);
     this.#marks[place % PLACES] = roundOf(place);
   }
 
   /**
-   * The time of the latest mark until `toMs`, and the longest gap before it that ended after `fromMs`; 0: it
-   * is less than SILENCE_MS_MIN. Times are those of processMs().
+   * Returns the time of the last mark up to `toMs`, and the longest gap that ended between `fromMs` and
+   * that mark. `gapMs` is 0 if the gap is shorter than SILENCE_MS_MIN. All times are on the processMs()
+   * clock.
    */
   look(fromMs: number, toMs = processMs()): { lastMs: number; gapMs: number } {
     const from = placeAt(fromMs);
@@ -65,7 +70,7 @@ function placeAt(ms: number): number {
   return Math.floor(ms / PLACE_MS);
 }
 
-/** From 1 to 255. */
+/** Returns the lap number of a slot, from 1 to 255. */
 function roundOf(place: number): number {
   return 1 + (Math.floor(place / PLACES) % 255);
 }

@@ -1,4 +1,7 @@
-/** What dies with a thread, and whether a log has it back. Read from the memory of the log. */
+/**
+ * Inspects a log's shared memory to find which actors a thread hosts, and whether the log has fully
+ * recovered from a fault.
+ */
 import { setTimeout } from 'node:timers/promises';
 import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -9,29 +12,33 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 const LOOK_MS = 2;
 const DECIDED_MS_MAX = 10_000;
 
-/** The latest projection: some threads may still act under an earlier one. */
+/** Returns the latest projection. Some threads may still be using an earlier one. */
 export function latestProjection({ layoutStore }: LogMemory): Projection {
   const projection = layoutStore.latest();
-  if (projection === undefined) throw new Error('a log that is open has a projection');
+  if (projection === undefined) throw new Error('the open log has no projection');
   return projection;
 }
 
-/** The thread that the actor is on; -1: there is no such actor. */
+/** Returns the actor's host thread, or -1 if there is no such actor. */
 export function homeOf(memory: LogMemory, actor: ActorId): number {
   return actor === NO_SEQUENCER ? -1 : memory.homes.home(homeIndexOf(actor));
 }
 
-/** A unit that new entries are written to, and with whose thread no other part of the log dies. */
+/**
+ * Returns a unit of the current chain that shares its thread with neither the sequencer nor another unit of
+ * that chain.
+ */
 export function unitAloneOnItsThread(memory: LogMemory): UnitId {
   const { sequencer, ranges } = latestProjection(memory);
   const { chain } = ranges[ranges.length - 1].extents[0];
   const hosts = [sequencer, ...chain.map(unitActor)].map((actor) => homeOf(memory, actor));
   const alone = chain.find((_, i) => hosts.filter((host) => host === hosts[1 + i]).length === 1);
-  if (alone === undefined) throw new Error(`a unit is alone on its thread: ${hosts.join(', ')}`);
+  if (alone === undefined)
+    throw new Error(`no unit is alone on its thread: hosts=${hosts.join(', ')}`);
   return alone;
 }
 
-/** What the log lacks, as the end of a sentence; undefined: it is whole. */
+/** Describes what the log has not yet recovered, or returns undefined if it has fully recovered. */
 function lackOf(memory: LogMemory): string | undefined {
   const { sequencer, sequencerSince } = latestProjection(memory);
   const short = chainsLack(memory);
@@ -42,16 +49,16 @@ function lackOf(memory: LogMemory): string | undefined {
   const { threads, sizes } = memory;
   for (let thread = 0; thread < sizes.actorThreads; thread++) {
     const serves = threads.state(thread) === ThreadState.ALIVE && threads.attends(thread);
-    if (!serves) return `actor thread ${thread} has no successor that serves`;
+    if (!serves) return `actor thread ${thread} has no running replacement`;
   }
   return undefined;
 }
 
-/** The first chain that lacks replicas, as the end of a sentence; undefined: none. */
+/** Describes the first under-replicated chain, or returns undefined if there is none. */
 export function chainsLack(memory: LogMemory): string | undefined {
   const { sizes, sequencer } = memory;
   for (const { from, to, extents } of latestProjection(memory).ranges) {
-    // What is trimmed is neither rebuilt nor read.
+    // Trimmed ranges are neither rebuilt nor read.
     if (to !== undefined && to <= sequencer.trimMark()) continue;
     const short = extents.find(({ chain }) => chain.length < sizes.replicas);
     if (short === undefined) continue;
@@ -61,22 +68,25 @@ export function chainsLack(memory: LogMemory): string | undefined {
   return undefined;
 }
 
-/** Resolves once the log is whole; rejects, and says what it lacks, when `isLate` says so. */
+/**
+ * Resolves once the log has fully recovered. If `isLate` returns true first, rejects with what is missing.
+ */
 export async function untilWhole(memory: LogMemory, isLate: () => boolean): Promise<void> {
   for (;;) {
     const lack = lackOf(memory);
     if (lack === undefined) return;
-    if (isLate()) throw new Error(`the log is not whole again in time: ${lack}`);
+    if (isLate()) throw new Error(`the log did not recover in time: ${lack}`);
     await setTimeout(LOOK_MS);
   }
 }
 
-/** Resolves once the filler has looked at all that was loaded, which is faster than the filler. */
+/** Resolves once the decided mark reaches the current tail. The hole filler lags behind a fast load. */
 export async function untilDecided({ sequencer }: LogMemory): Promise<void> {
   const loaded = sequencer.tail();
   const lateMs = performance.now() + DECIDED_MS_MAX;
   while (sequencer.decidedMark() < loaded) {
-    if (performance.now() > lateMs) throw new Error(`all is decided in time: tail=${loaded}`);
+    if (performance.now() > lateMs)
+      throw new Error(`timed out waiting for the decided mark: tail=${loaded}`);
     await setTimeout(LOOK_MS);
   }
 }

@@ -1,4 +1,4 @@
-/** `tangolog simulate`: its options, and how it ends. */
+/** The `tangolog simulate` command: its options, its help, and the loop over the seeds. */
 import { basename, relative } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { Command } from 'commander';
@@ -24,7 +24,7 @@ import { Totals } from './totals.ts';
 
 const SEEDS_USUAL = 2000;
 
-/** The options as commander collects them. */
+/** The options as parsed by commander. */
 interface SimulateFlags {
   readonly seed?: number;
   readonly seeds?: number;
@@ -35,22 +35,20 @@ interface SimulateFlags {
 export function simulateCommand(): Command {
   const command = new Command('simulate');
   command
-    .description(
-      'the whole log under the deterministic simulator: many seeds, or one of them again',
-    )
-    .summary('run the whole log under the deterministic simulator');
+    .description('runs the log in a deterministic simulator, for many seeds or a single seed')
+    .summary('run the log in a deterministic simulator');
   const add = (flag: string, what: string, min: number, max: number): void => {
     const range = `${what}, from ${min} to ${max}`;
     command.option(`${flag} <n>`, range, integerOption(flag, { min, max }));
   };
   add('--seed', 'run this seed only', 0, Number.MAX_SAFE_INTEGER);
-  add('--seeds', `run the seeds 1 to n (${SEEDS_USUAL} if not given)`, 1, 1_000_000_000);
-  add('--steps', 'end a seed after n events', 1, 1_000_000);
-  command.option('--trace', 'with --seed: show the last steps even if nothing is wrong');
+  add('--seeds', `run seeds 1 to n (default: ${SEEDS_USUAL})`, 1, 1_000_000_000);
+  add('--steps', 'stop each seed after n events', 1, 1_000_000);
+  command.option('--trace', 'with --seed: print the last steps even if the seed passes');
   command.addHelpText('after', HELP);
   return command.action(async (flags: SimulateFlags) => {
     const options = checkFlags(flags);
-    // Loaded only when needed: the other commands do without it.
+    // Imported lazily, because the other commands do not need the simulator.
     const { simulateLog } = await import('../../runtime/testing/simulation/simulated-workload.ts');
     const { RARE_EVENTS } = await import('../../runtime/testing/simulation/simulated-observer.ts');
     const simulation = { run: simulateLog, rareEvents: RARE_EVENTS };
@@ -61,40 +59,44 @@ export function simulateCommand(): Command {
 }
 
 const HELP = `
-Each seed gets a log of its own, with clients that append, read, fill, trim and play streams. All of it
+Each seed runs a separate log, with clients that append, read, fill, trim and play streams. Everything
 runs on one thread in virtual time, while messages are delayed, reordered and lost, and threads stall
-and die. What happened is checked against the contract of the log. The same seed always does the same.
+and die. The history is checked against the log's contract. A seed always produces the same run.
 
-A run of many seeds should meet the rare events. Two runs with equal trace hashes did the same. The run
-ends with the first seed that fails, or with an interrupt, and then reports what was done so far.
-Exit: 0 nothing wrong, 1 a seed failed, 2 wrong usage.`;
+A run of many seeds should cover all the rare events. Runs with equal trace hashes are identical. The
+command stops at the first failing seed or on an interrupt, and reports the seeds completed so far.
+Exit: 0 success, 1 a seed failed, 2 usage error.`;
 
-/** Checks what concerns several options at once. Throws UsageError. */
+/** Validates the options that depend on each other. Throws UsageError. */
 export function checkFlags({ seed, seeds, steps, trace = false }: SimulateFlags): SimulateOptions {
   const limit = steps === undefined ? {} : { steps };
   if (seed === undefined) {
-    if (trace) throw new UsageError('--trace is for one seed: name it with --seed');
+    if (trace) throw new UsageError('--trace needs --seed');
     return { from: 1, seeds: seeds ?? SEEDS_USUAL, single: false, trace, ...limit };
   }
   if (seeds !== undefined) {
-    throw new UsageError(`--seed is one seed and --seeds are many: leave one out: --seed=${seed}`);
+    throw new UsageError(`--seed and --seeds cannot be combined: --seed=${seed}`);
   }
   return { from: seed, seeds: 1, single: true, trace, ...limit };
 }
 
-/** What is simulated. */
+/** The system under simulation. */
 export interface Simulation {
   readonly run: SeedRun['run'];
-  /** Marks that are worth reporting even if they were never met. */
+  /** The marks to list in the report even if they never occurred. */
   readonly rareEvents: readonly string[];
 }
 
-/** Of a trace that was asked for; others are a tenth of that, enough to see what led to a failure. */
+/**
+ * The length of a trace requested with --trace. The default is a tenth of this, which is enough to show
+ * what led to a failure.
+ */
 const TRACE_LINES = 400;
 
 /**
- * Runs seeds until one fails, all are done, or `signal` is aborted. The event loop gets a turn after each,
- * for the progress line and the interrupt; no seed notices it. Throws only for bugs of its own.
+ * Runs seeds until one fails, all are done, or `signal` is aborted. It yields to the event loop between
+ * seeds, for the progress line and for interrupts; this does not affect any seed. A failed seed is returned
+ * in the report, not thrown.
  */
 export async function simulate(
   { from, seeds, steps, trace }: SimulateOptions,
@@ -127,7 +129,10 @@ export async function simulate(
   return { totals, seconds: seconds(), stoppedEarly, last, failure };
 }
 
-/** Throws an error that says what is wrong, with which seed, and how to repeat it. */
+/**
+ * Runs the simulation and prints its report. If a seed fails, throws an error with the reason, the seed and
+ * the command that reproduces it.
+ */
 export async function simulateAndTell(
   options: SimulateOptions,
   simulation: Simulation,
@@ -146,7 +151,7 @@ export async function simulateAndTell(
   throw new Error(explainFailure(failure, command, options.single));
 }
 
-/** The words that started this process, so that they start it again. */
+/** Returns the command that started this process, for use in a command that reproduces a failure. */
 export function commandAsTyped(
   script = process.argv[1] ?? '',
   environment: Readonly<Record<string, string | undefined>> = process.env,

@@ -1,4 +1,4 @@
-/** What `tangolog simulate` says at its beginning, on the way and at its end, and about a failure. */
+/** The output of `tangolog simulate`: its header, progress line, summary and failure message. */
 import type { SeedFailure, SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
 import { count } from '../text/counted-words.ts';
 import { humanise, textTable } from '../text/table.ts';
@@ -7,20 +7,20 @@ import type { Tally, Totals } from './totals.ts';
 export interface SimulateOptions {
   /** The first seed. */
   readonly from: number;
-  /** How many seeds. */
+  /** The number of seeds. */
   readonly seeds: number;
-  /** True: --seed names this very seed. */
+  /** True if --seed selected a single seed. */
   readonly single: boolean;
-  /** The most events in a seed. */
+  /** The maximum number of events per seed. */
   readonly steps?: number;
-  /** The trace is wanted even if nothing is wrong, and it is longer. */
+  /** Whether to record a longer trace, and print it even if the seed passes. */
   readonly trace: boolean;
 }
 
 export interface SimulateReport {
-  /** Sums over the seeds that did not fail. */
+  /** The totals over the seeds that passed. */
   readonly totals: Totals;
-  /** Of real time. */
+  /** The elapsed wall-clock time. */
   readonly seconds: number;
   readonly stoppedEarly: boolean;
   /** The last seed, if it did not fail. */
@@ -44,10 +44,10 @@ export function describeProgress(totals: Totals, seeds: number, seconds: number)
   ].join('   ');
 }
 
-/** Everything that was done; the last line is `ok` unless a seed has failed. */
+/** Formats the summary. Its last line is `ok` unless a seed failed. */
 export function summarise(options: SimulateOptions, report: SimulateReport): string {
   const { totals, failure } = report;
-  // A failure speaks for itself, and there is nothing to report about a seed that did not finish.
+  // If the first seed failed, there are no totals to report.
   if (failure !== undefined && totals.seeds === 0) return '';
   const { single } = options;
   return [
@@ -74,7 +74,7 @@ function figures({ seeds, single }: SimulateOptions, report: SimulateReport): st
   return `${count(totals.seeds, 'seed')}, ${did.join(', ')}, ${took}, ${rate}${early}`;
 }
 
-/** The most frequent first. A single seed is not expected to meet everything. */
+/** Formats the tallies, most frequent first. For a single seed, omits the rows that never occurred. */
 function tallyTable(head: string, tallies: ReadonlyMap<string, Tally>, single: boolean): string[] {
   const rows = [...tallies]
     .filter(([, { times }]) => !single || times > 0)
@@ -90,7 +90,11 @@ function cutShort(totals: Totals, { single }: SimulateOptions): string[] {
   return [`${who}cut short by --steps, without the checks at the end of a seed`];
 }
 
-/** What is wrong, where, and how to see it again. `traceToo`: if --seed names it. */
+/**
+ * Formats a failure with its reason and the command that reproduces it.
+ *
+ * @param traceToo Whether to include the trace and the stack, as for --seed.
+ */
 export function explainFailure(
   { seed, reason, trace, cause }: SeedFailure,
   command: string,
@@ -104,7 +108,7 @@ export function explainFailure(
   ].join('\n');
 }
 
-/** The places where the first of the errors was thrown: others have wrapped it. */
+/** Returns the stack frames of the error's root cause. */
 function thrownAt(error: unknown): string[] {
   let origin = error;
   while (origin instanceof Error && origin.cause instanceof Error) origin = origin.cause;

@@ -16,7 +16,7 @@ const simulation = suite('simulate');
 
 const never = new AbortController().signal;
 
-/** Two actors that talk: a small world with faults and marks. */
+/** A small simulated world with two communicating actors, faults and marks. */
 function relay(createWorld: CreateWorld): void {
   const world = createWorld({ faults: { killable: [1] } });
   const caller = new Caller([1], 20, 100);
@@ -47,7 +47,7 @@ const BROKEN: Simulation = {
 
 interface Told {
   readonly out: string;
-  /** Of what was thrown. */
+  /** The message of the thrown error, or an empty string. */
   readonly error: string;
 }
 
@@ -72,7 +72,7 @@ function run(options: Partial<SimulateOptions>, what: Simulation) {
 }
 
 simulation(
-  'a violation ends the run: the rule, the seed, the command that repeats it',
+  'a violation stops the run, and reports the rule, the seed and a command to reproduce it',
   async () => {
     const { out, error } = await tell({ seeds: 100 }, BROKEN);
     const command = `${commandAsTyped()} simulate --seed 17`;
@@ -86,12 +86,12 @@ simulation(
   },
 );
 
-simulation('the command that repeats has the limit of events as well', async () => {
+simulation('the reproduction command includes the event limit', async () => {
   const { error } = await tell({ seeds: 100, steps: 5000 }, BROKEN);
   assert.match(error, / simulate --seed 17 --steps 5000$/);
 });
 
-simulation('one seed that fails tells its last steps and where the error was thrown', async () => {
+simulation('a single failing seed prints its last steps and the stack', async () => {
   const { out, error } = await tell({ seed: 17 }, BROKEN);
   assert.match(error, /^seed 17 failed: rule 3 .*\nthe last steps, in virtual time:\n/);
   assert.match(error, /^ +[\d.]+ ms {2}sent +caller#2 -> echo#1 {2}SEQUENCER_NEXT /m);
@@ -100,7 +100,7 @@ simulation('one seed that fails tells its last steps and where the error was thr
   assert.is(out, 'the whole log in the simulator: seed 17\n');
 });
 
-simulation('--trace tells the last steps when nothing is wrong', async () => {
+simulation('--trace prints the last steps of a passing seed', async () => {
   const quiet = await tell({ seed: 4 }, GOOD);
   const traced = await tell({ seed: 4, trace: true }, GOOD);
   assert.not.match(quiet.out, 'SEQUENCER_NEXT');
@@ -108,7 +108,7 @@ simulation('--trace tells the last steps when nothing is wrong', async () => {
   assert.match(traced.out, /\nok\n$/);
 });
 
-simulation('adds up what the seeds met, and lists rare events that none met', async () => {
+simulation('sums the counts of all seeds, and lists rare events that never occurred', async () => {
   const { totals } = await run({}, GOOD);
   const ones: Totals[] = [];
   for (let seed = 1; seed <= 50; seed++)
@@ -136,7 +136,7 @@ simulation('adds up what the seeds met, and lists rare events that none met', as
   assert.match((await tell({ seeds: 5 }, GOOD)).out, /^sky fell +0 +0$/m);
 });
 
-simulation('a seed of several worlds is one seed, and marks may be returned', async () => {
+simulation('counts a seed with several worlds once, and accepts returned marks', async () => {
   const { totals } = await run(
     { seeds: 3 },
     {
@@ -150,7 +150,7 @@ simulation('a seed of several worlds is one seed, and marks may be returned', as
   assert.equal(totals.marks.get('met'), { times: 21, seeds: 3 });
 });
 
-simulation('the trace hash is that of what happened, in every seed', async () => {
+simulation('the trace hash depends on the events of every seed', async () => {
   const hash = async (options: Partial<SimulateOptions>): Promise<string> =>
     (await run(options, GOOD)).totals.traceHash;
   assert.match(await hash({}), /^[\da-f]{16}$/);
@@ -160,7 +160,7 @@ simulation('the trace hash is that of what happened, in every seed', async () =>
   assert.is.not(await hash({}), await hash({ steps: 10 }));
 });
 
-simulation('--steps ends seeds early and says what was left out', async () => {
+simulation('--steps stops seeds early and reports the skipped checks', async () => {
   const { totals } = await run({ steps: 10 }, GOOD);
   assert.is(totals.steps, 10 * totals.cutShort);
   assert.is(totals.cutShort, 50);
@@ -169,7 +169,7 @@ simulation('--steps ends seeds early and says what was left out', async () => {
   assert.match(out, /^50 seeds cut short by --steps, without the checks at the end /m);
 });
 
-simulation('an abort ends the run after the seed under way', async () => {
+simulation('an abort stops the run after the current seed', async () => {
   const stop = new AbortController();
   const { out, error } = await tell(
     { seeds: 100 },
@@ -187,7 +187,7 @@ simulation('an abort ends the run after the seed under way', async () => {
   assert.match(out, /\nok\n$/);
 });
 
-simulation('the variable SEED of the tests has no part in it', async () => {
+simulation('ignores the SEED environment variable', async () => {
   const before = process.env.SEED;
   process.env.SEED = '17';
   try {
@@ -198,7 +198,7 @@ simulation('the variable SEED of the tests has no part in it', async () => {
   }
 });
 
-simulation('repeats with the words that started the process', () => {
+simulation('the reproduction command matches how the process was started', () => {
   assert.is(commandAsTyped('/p/node_modules/.bin/tangolog', {}), 'tangolog');
   const npx = { npm_command: 'exec' };
   assert.is(commandAsTyped('/p/node_modules/.bin/tangolog', npx), 'npx tangolog');

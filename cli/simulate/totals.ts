@@ -1,11 +1,11 @@
-/** What the seeds of a run met, added up. */
+/** Statistics summed over the seeds of a run. */
 import { faultsOf, type SeedOutcome } from '../../actors/testing/simulation/simulate-seeds.ts';
 import type { World } from '../../actors/testing/simulation/world.ts';
 
-/** How often one kind of fault, or one rare event, was met. */
+/** How often one kind of fault or rare event occurred. */
 export interface Tally {
   times: number;
-  /** In how many seeds it was met. */
+  /** The number of seeds in which it occurred. */
   seeds: number;
 }
 
@@ -15,22 +15,22 @@ const HASH_FACTOR = 0x100000001b3n;
 
 export class Totals {
   seeds = 0;
-  /** Events in all worlds. */
+  /** The number of events in all simulated worlds. */
   steps = 0;
   virtualMs = 0;
-  /** Seeds that reached the limit of events. */
+  /** The number of seeds that reached the event limit. */
   cutShort = 0;
-  /** Also contains the kinds that no seed met, with zero. */
+  /** Includes the kinds of fault that never occurred, with a count of zero. */
   readonly faults = new Map<string, Tally>();
   readonly marks = new Map<string, Tally>();
   #hash = HASH_AT_FIRST;
 
-  /** `marks` are listed even if no seed meets them. */
+  /** The given `marks` are listed even if they never occur. */
   constructor(marks: readonly string[] = []) {
     for (const mark of marks) this.marks.set(mark, { times: 0, seeds: 0 });
   }
 
-  /** Equal for two runs in which the same happened with the same seeds. 16 hexadecimal digits. */
+  /** A hash of all events, as 16 hexadecimal digits. Identical runs have equal hashes. */
   get traceHash(): string {
     return this.#hash.toString(16).padStart(16, '0');
   }
@@ -52,7 +52,7 @@ export class Totals {
   }
 }
 
-/** Adds what one seed met; several worlds of a seed count as one seed. */
+/** Adds one seed's counts. A seed with several worlds still counts as one seed. */
 function tally(into: Map<string, Tally>, parts: Iterable<[string, number]>[]): void {
   const met = new Set<string>();
   for (const part of parts) {

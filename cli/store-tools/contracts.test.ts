@@ -1,4 +1,4 @@
-/** The end of every object's contract: what a running log exports is imported as the same object. */
+/** The export part of every object's contract: importing a running log's export yields the same object. */
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -24,7 +24,7 @@ imports.after(() => places.close());
 
 for (const [i, place] of PLACES.entries()) {
   inLongRun(imports)(
-    `objects go on as their models do, exported ${place}, SEED=${SEED}`,
+    `imported objects keep matching their models, exported ${place}, SEED=${SEED}`,
     async () => {
       const objects = CONTRACTS.flatMap((contract) => {
         const draw = { seed: PLACES.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };

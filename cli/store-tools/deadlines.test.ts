@@ -1,4 +1,6 @@
-/** Deadlines are absolute: in a store that is closed, in its export, and in the store made from that. */
+/**
+ * Deadlines are absolute times: in a closed store, in its export, and in a store imported from that export.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +22,7 @@ deadlines.after(() => {
   rmSync(folder, { recursive: true });
 });
 
-inLongRun(deadlines)('time counts while a store is closed, or is an export', async () => {
+inLongRun(deadlines)('entries expire while a store is closed or exported', async () => {
   const [store, copy, bad] = ['store', 'copy', 'bad'].map((name) => join(folder, name));
   const start = now();
   Date.now = () => start;

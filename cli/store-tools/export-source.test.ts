@@ -1,4 +1,4 @@
-/** What an import reads: lines as they are, compressed, or cut. */
+/** Tests the input of an import: plain, compressed or truncated. */
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -17,7 +17,7 @@ async function read(bytes: Uint8Array, size: number, isPartial = false): Promise
   return text;
 }
 
-source('compressed lines are known by their first bytes, in pieces of any size', async () => {
+source('detects compression from the first bytes, for any chunk size', async () => {
   const half = TEXT.length / 2;
   const parts = [TEXT.slice(0, half), TEXT.slice(half)];
   for (const size of [1, 3, TEXT.length]) {
@@ -29,13 +29,13 @@ source('compressed lines are known by their first bytes, in pieces of any size',
   assert.is(await read(Buffer.from('1'), 1), '1');
 });
 
-source('of compressed lines that were cut, those that are there are read on demand', async () => {
+source('reads truncated compressed input only with --partial', async () => {
   const cut = gzipSync(TEXT).subarray(0, -200);
   const error = await read(cut, 1000).then(
     () => new Error('it was read'),
     (one: Error) => one,
   );
-  const text = 'the compressed lines are damaged, or cut: unexpected end of file; --partial';
+  const text = 'the compressed input is damaged or truncated: unexpected end of file; --partial';
   assert.ok(error.message.startsWith(text), error.message);
   const begin = await read(cut, 1000, true);
   assert.ok(begin.length > 500 && TEXT.startsWith(begin), `length=${begin.length}`);

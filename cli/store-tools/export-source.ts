@@ -1,4 +1,4 @@
-/** Where an import comes from: a file or standard input, compressed or not. */
+/** The input of an import: a file or standard input, optionally compressed. */
 import { type FileHandle, open } from 'node:fs/promises';
 import { pipeline, type Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
@@ -8,7 +8,10 @@ import { reasonOf } from './export-target.ts';
 
 const GZIP = [0x1f, 0x8b];
 
-/** undefined: standard input. Throws UsageError for a file that cannot be read. */
+/**
+ * Opens the file, or returns standard input if `file` is undefined. Throws UsageError if the file cannot be
+ * read.
+ */
 export async function readingFrom(file: string | undefined): Promise<Readable> {
   if (file === undefined) return process.stdin;
   let opened: FileHandle | undefined;
@@ -23,7 +26,11 @@ export async function readingFrom(file: string | undefined): Promise<Readable> {
   throw new UsageError(`the file cannot be read: file=${file}: it is a directory`);
 }
 
-/** The bytes as they were before `gzip`. `isPartial`: the end may be missing. */
+/**
+ * Decompresses the source if it is gzipped, and otherwise passes it through.
+ *
+ * @param isPartial Whether to tolerate truncated input.
+ */
 export async function* unzipped(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
@@ -31,19 +38,22 @@ export async function* unzipped(
   const { first, all } = await peeked(source, GZIP.length);
   if (!GZIP.every((byte, i) => first[i] === byte)) return yield* all;
   const gunzip = createGunzip(isPartial ? { finishFlush: constants.Z_SYNC_FLUSH } : {});
-  // Its errors are those of the iteration.
+  // Pipeline errors surface through the iteration below.
   pipeline(all, gunzip, () => {});
   try {
     yield* gunzip;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (!code?.startsWith('Z_')) throw error;
-    const text = `the compressed lines are damaged, or cut: ${message}`;
+    const text = `the compressed input is damaged or truncated: ${message}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
   }
 }
 
-/** The first bytes, at least `count` if there are so many, and all bytes in pieces. */
+/**
+ * Reads ahead at least `count` bytes, if available. Returns them as `first`, and the complete input,
+ * including `first`, as `all`.
+ */
 export async function peeked(
   source: AsyncIterable<Uint8Array>,
   count: number,

@@ -1,4 +1,4 @@
-/** Writes all objects of a store as lines of JSON (docs/operations/store-tools.md). */
+/** Exports all objects of a store as JSON lines (docs/reference/format.md#exports). */
 import { limitOf } from '../../runtime/journal/store-shape.ts';
 import { DIRECTORY_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
@@ -8,18 +8,18 @@ import { count } from '../text/counted-words.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { withStored } from './stored-log.ts';
 
-/** Characters that are written at once. */
+/** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;
 
 export interface Exported {
   readonly objects: number;
-  /** What could not be exported, a sentence each. */
+  /** One message for each object that could not be exported. */
   readonly missing: readonly string[];
-  /** Entries in streams of the application's own: no objects, and not exported. */
+  /** The number of entries in application streams. They belong to no object, and are not exported. */
   readonly otherEntries: number;
 }
 
-/** `write` is called with whole lines. Errors: see withStored. */
+/** Exports the store, calling `write` with complete lines. See withStored for the errors. */
 export function exportStore(
   directory: string,
   write: (text: string) => Promise<void>,
@@ -38,7 +38,7 @@ export function exportStore(
       let written = 0;
       let chunk = '';
       for await (const line of lines) {
-        // BEFORE they are joined: two lines together may be longer than a string can be.
+        // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
         if (chunk.length + line.length > CHUNK_LENGTH) {
           await write(chunk);
           chunk = '';

@@ -1,4 +1,4 @@
-/** Where an export goes: a file that is there once all of it is, or standard output. */
+/** The output of an export: standard output, or a file that appears atomically when it is complete. */
 import { once } from 'node:events';
 import { existsSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
@@ -11,12 +11,14 @@ import { UsageError } from '../text/option-values.ts';
 type Write = (piece: string | Uint8Array) => Promise<void>;
 type Use<T> = (write: Write) => Promise<T>;
 
-/** Calls `use` with a function that writes. The file is there once `use` has ended well. */
+/** Calls `use` with a write function. The file appears only if `use` succeeds. */
 type Target = <T>(use: Use<T>) => Promise<T>;
 
 /**
- * `file`: undefined for standard output. `isZipped`: compresses, as for a file whose name ends in .gz. Throws
- * UsageError for a file in the store's own directory.
+ * Returns the target of an export. Throws UsageError if the file is inside the store's directory.
+ *
+ * @param file The output file, or undefined for standard output.
+ * @param isZipped Whether to compress even if the file name does not end in .gz.
  */
 export function writingTo(directory: string, file?: string, isZipped = false): Target {
   if (file === undefined) return (use) => (isZipped ? zipping(toOutput, use) : use(toOutput));
@@ -26,14 +28,14 @@ export function writingTo(directory: string, file?: string, isZipped = false): T
   if (`${folder}${sep}`.startsWith(`${own}${sep}`)) {
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
   }
-  // A pipe or a device has no other one that could take its place.
+  // A pipe or a device cannot be replaced by renaming, so it is written directly.
   const isSpecial = existsSync(path) && !statSync(path).isFile();
   const toPath = isSpecial ? toFile : inPlaceOf;
   const isGzip = isZipped || /\.gz$/i.test(path);
   return (use) => toPath(path, file, (write) => (isGzip ? zipping(write, use) : use(write)));
 }
 
-/** Why the system has refused a call, without the name of the call. */
+/** Returns the message of a system error without the system call and path. */
 export function reasonOf(error: unknown): string {
   return (error as Error).message.replace(/, \w+(?: '.*')?$/s, '');
 }
@@ -42,17 +44,17 @@ async function toOutput(piece: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(piece)) await once(process.stdout, 'drain');
 }
 
-/** Calls `use` with a function whose pieces arrive at `write` compressed. */
+/** Calls `use` with a write function that compresses its input and passes the result to `write`. */
 async function zipping<T>(write: Write, use: Use<T>): Promise<T> {
   const gzip = createGzip();
   const written = pipeline(gzip, async (pieces: AsyncIterable<Uint8Array>) => {
     for await (const piece of pieces) await write(piece);
   });
-  // It is waited for below, unless `use` fails.
+  // Prevents an unhandled rejection if `use` fails before the promise is awaited below.
   written.catch(() => {});
   try {
     const result = await use(async (piece) => {
-      // Nothing drains any more once a write has failed.
+      // After a failed write, 'drain' never fires.
       if (!gzip.write(piece)) await Promise.race([once(gzip, 'drain'), written]);
     });
     gzip.end();
@@ -63,12 +65,12 @@ async function zipping<T>(write: Write, use: Use<T>): Promise<T> {
   }
 }
 
-/** `name`: of the file, for errors. */
+/** Writes a temporary file and renames it to `path`. `name` is the file name for error messages. */
 async function inPlaceOf<T>(path: string, name: string, use: Use<T>): Promise<T> {
   const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });
-    // With its usual effect.
+    // Resend the signal, which now has its default effect.
     process.kill(process.pid, signal);
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
@@ -94,7 +96,7 @@ async function toFile<T>(path: string, name: string, use: Use<T>): Promise<T> {
         throw new Error(wrong(error));
       }),
     );
-    // BEFORE it takes the place of an older one.
+    // Sync BEFORE the file replaces an older export.
     if ((await file.stat()).isFile()) await file.sync();
     return result;
   } finally {

@@ -1,4 +1,4 @@
-/** Fails when an operation, a field or a kind of record is added without a decision about the format. */
+/** Fails when an operation, a field or a kind of record is added without being assigned to a format. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as library from '../../index.ts';
@@ -26,16 +26,16 @@ import { NODE_FIELDS } from '../../tango-objects/namespace/node-tree.ts';
 import { FORMAT_CODES } from './testing/format-codes.ts';
 
 const DECISION =
-  'What stores may hold has changed, and earlier versions would not understand it. If the newest format ' +
-  'is not released yet, add these rows to its list in testing/format-codes.ts. Otherwise begin a new ' +
-  'format (docs/reference/format.md#changing-the-format). Rows that are gone must stay readable.';
+  'The stored data has changed, and earlier versions would not understand it. If the newest format ' +
+  'is not released yet, add these rows to its list in testing/format-codes.ts. Otherwise start a new ' +
+  'format (docs/reference/format.md#changing-the-format). Removed rows must stay readable.';
 const CODES = Array.from({ length: 128 }, (_, code) => code);
 /** Operations are probed up to this length. */
 const LENGTH_MAX = 16;
 
 const codes = suite('formats and their codes');
 
-// Probing makes thousands of errors, and their stacks would take most of the time.
+// Probing creates thousands of errors, and capturing their stacks would dominate the run time.
 const { stackTraceLimit } = Error;
 codes.before(() => {
   Error.stackTraceLimit = 0;
@@ -44,7 +44,10 @@ codes.after(() => {
   Error.stackTraceLimit = stackTraceLimit;
 });
 
-/** Whether the reader knows its input. Other errors mean that it has begun to interpret it. */
+/**
+ * Returns true if the reader recognizes its input. Any error other than ERR_UNSUPPORTED means that it
+ * started to interpret the input.
+ */
 function isKnown(read: () => unknown): boolean {
   try {
     return read() !== undefined;
@@ -53,13 +56,13 @@ function isKnown(read: () => unknown): boolean {
   }
 }
 
-/** Finds the operations of a type by asking its description for feeds about every code and length. */
+/** Discovers a type's operations by calling its feed describer with every code and length. */
 function operationsOf(type: ObjectType<unknown>): string[] {
   const describe = type.parts ?? type.describe;
   assert.ok(describe, `${type.name} must describe its operations, and refuse unknown ones`);
   const lengthOf = (code: number): number | string | undefined => {
     for (let length = LENGTH_MAX; length > 0; length--) {
-      // Some fields are lists, and some are checked numbers.
+      // Some fields must be lists, and others must be numbers.
       const operations = [[], 1].map((field) => [code, ...new Array(length - 1).fill(field)]);
       if (operations.some((operation) => isKnown(() => describe(operation))))
         return length === LENGTH_MAX ? 'any' : length;
@@ -123,7 +126,10 @@ function otherRows(): string[] {
   return Object.entries(lists).map(([what, list]) => `${what}: ${list.join(' ')}`);
 }
 
-/** Rows that only the code has, with a plus, and rows that only the formats have, with a minus. */
+/**
+ * Returns the rows found only in the code, prefixed with `+`, and the rows found only in the formats,
+ * prefixed with `-`.
+ */
 function differences(found: readonly string[]): string[] {
   const latest = new Map(FORMAT_CODES.flat().map((row) => [row.split(':')[0], row]));
   const decided = [...latest.values()];
@@ -138,12 +144,12 @@ codes('every operation and kind of record belongs to a format', () => {
   assert.is(changes.length, 0, [DECISION, ...changes].join('\n'));
 });
 
-codes('the newest format is the one that stores and clusters get', () => {
+codes('new stores and clusters use the newest format', () => {
   assert.is(FORMAT, FORMAT_CODES.length);
   assert.is(ETCD_FORMAT, FORMAT_CODES.length);
 });
 
-codes('a new type, a new code and a further field are found', () => {
+codes('detects a new type, a new code and an additional field', () => {
   class Later extends library.TangoSet {
     static override describe(operation: unknown): library.SetChange {
       const [code, ...fields] = operation as unknown[];

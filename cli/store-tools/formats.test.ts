@@ -1,4 +1,6 @@
-/** Stores that earlier versions have written open, whole, and go on (formats/README.md). */
+/**
+ * Stores written by earlier versions open with all their contents, and accept changes (formats/README.md).
+ */
 import {
   createReadStream,
   mkdtempSync,
@@ -26,7 +28,7 @@ const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/stor
 
 const formats = suite('formats');
 
-/** The lines of the objects: the others depend on the version that exports. */
+/** Returns the export without its first and last lines, which depend on the exporting version. */
 async function exported(directory: string): Promise<string> {
   let text = '';
   await exportStore(directory, async (more) => {
@@ -39,7 +41,7 @@ function elementsOf(text: string): string {
   return text.replace(/^\{"tangolog":.*\n/gm, '');
 }
 
-formats('are all there', () => {
+formats('every format has a sample store', () => {
   const stores = readdirSync(FOLDER).filter((name) => name.endsWith('.log.gz'));
   assert.equal(
     stores.sort(),
@@ -48,7 +50,7 @@ formats('are all there', () => {
 });
 
 for (let format = 1; format <= FORMAT; format++) {
-  formats(`format ${format} opens, whole, and goes on`, async () => {
+  formats(`format ${format} opens with all its contents, and accepts changes`, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-format-'));
     const store = readFileSync(join(FOLDER, `format-${format}.log.gz`));
     writeFileSync(join(directory, 'log'), gunzipSync(store));
@@ -77,7 +79,7 @@ for (let format = 1; format <= FORMAT; format++) {
     const changed = lines.replace(/"key":"large","value":"x+\d+"/, '"key":"large","value":"small"');
     assert.is(await exported(directory), changed);
 
-    // What the version that has introduced the format exported is imported as well.
+    // The export from the version that introduced the format can also be imported.
     const copy = join(directory, 'copy');
     await importStore(copy, createReadStream(file));
     assert.is(await exported(copy), lines);

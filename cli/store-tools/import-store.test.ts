@@ -1,4 +1,4 @@
-/** An import takes every export, and drops or changes nothing without a message. */
+/** An import accepts every export, and never drops or changes data silently. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -57,7 +57,7 @@ async function checkCopy(tango: Tango, encode = (text: string): string | Buffer 
   return notes;
 }
 
-imports('entries that have expired are left out, and counted', async () => {
+imports('skips and counts expired entries', async () => {
   const [past, future] = [Date.now() - 1, Date.now() + 3_600_000];
   const { notes, lines } = await imported(textOf(entry(1, past), entry(2, future), entry(3, 0)));
   assert.equal(notes, ['left out 2 entries that had expired']);
@@ -73,7 +73,7 @@ for (const [line, message] of [
   [{ object: 'j', class: 'jobs', next: { dueAt: 1.8e9 } }, /"dueAt" must be in milli/],
   [{ tangolog: 2, end: false, lines: 0 }, /"end" must be true/],
 ] as const) {
-  imports(`refuses ${JSON.stringify(line)}`, async () => {
+  imports(`rejects ${JSON.stringify(line)}`, async () => {
     const error = await imported(textOf(entry(0, 0), line)).catch((error) => error);
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, /^line 2: /);
@@ -81,13 +81,13 @@ for (const [line, message] of [
   });
 }
 
-imports('refuses a node with more children than it ever created', async () => {
+imports('rejects a node with more children than it ever created', async () => {
   const node = { object: 'n', class: 'namespace' };
   const text = textOf({ ...node, path: '/', created: 0 }, { ...node, path: '/a' });
   assert.match(String(await imported(text).catch(String)), 'line 2: its parent has more children');
 });
 
-imports('takes its own export with the times of a fake clock, and says so', async () => {
+imports('accepts its own export with times from a fake clock, and adds a note', async () => {
   const node = { object: 'n', class: 'namespace', path: '/', version: 0, created: 0 };
   const times = { ...node, ctime: -1, mtime: 0.5 };
   const lastLine = { tangolog: 2, end: true, lines: 2 };
@@ -97,17 +97,20 @@ imports('takes its own export with the times of a fake clock, and says so', asyn
   assert.is(lines[1], textOf(times));
 });
 
-imports('the log grows for an export that does not fit, unless its size was chosen', async () => {
-  await using tango = await open({ logBytes: 2 ** 20, compaction: false });
-  const list = await tango.list('list');
-  for (let i = 0; i < 35; i++) await list.append(String(i % 10).repeat(20_000));
-  for (const encode of [undefined, gzipSync]) {
-    const notes = await checkCopy(tango, encode);
-    assert.equal(notes, ['the objects needed a larger log: the new store has logBytes=2097152']);
-  }
-  const text = (await exportOf(tango)).join('');
-  assert.is(await codeOf(() => imported(text, { logBytes: 2 ** 20 })), 'ERR_LOG_FULL');
-});
+imports(
+  'raises the limit for an export that does not fit, unless the user chose the limit',
+  async () => {
+    await using tango = await open({ logBytes: 2 ** 20, compaction: false });
+    const list = await tango.list('list');
+    for (let i = 0; i < 35; i++) await list.append(String(i % 10).repeat(20_000));
+    for (const encode of [undefined, gzipSync]) {
+      const notes = await checkCopy(tango, encode);
+      assert.equal(notes, ['the objects needed a larger log: the new store has logBytes=2097152']);
+    }
+    const text = (await exportOf(tango)).join('');
+    assert.is(await codeOf(() => imported(text, { logBytes: 2 ** 20 })), 'ERR_LOG_FULL');
+  },
+);
 
 imports('stops when its signal is aborted, although all of the input has arrived', async () => {
   const options = { signal: AbortSignal.abort() };
@@ -140,7 +143,7 @@ const STORES: Readonly<Record<string, Store>> = {
 };
 
 for (const [name, store] of Object.entries(STORES)) {
-  inLongRun(imports)(`takes the largest value of ${name}`, async () => {
+  inLongRun(imports)(`imports the largest value of ${name}`, async () => {
     await using tango = await open();
     const bytes = Buffer.alloc(CHANGE_BYTES_MAX, 7);
     let length = CHANGE_BYTES_MAX;
@@ -154,7 +157,7 @@ for (const [name, store] of Object.entries(STORES)) {
   });
 }
 
-inLongRun(imports)('takes wide values, and long strings of any characters', async () => {
+inLongRun(imports)('imports wide values, and long strings with any characters', async () => {
   await using tango = await open();
   const list = await tango.list('list');
   const numbers = Array.from({ length: 150_000 }, (_, i) => i / 3);

@@ -1,4 +1,4 @@
-/** Makes a store from the lines of an export (docs/operations/store-tools.md): all of it, or nothing. */
+/** Creates a store from an export, atomically (docs/operations/store-tools.md). */
 import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { LogMemory } from '../../actors/log-memory.ts';
@@ -26,31 +26,34 @@ import type { ReportProgress } from '../text/delayed-progress.ts';
 import { unzipped } from './export-source.ts';
 import { textLines } from './text-lines.ts';
 
-/** A folder in the directory, where the store is made. The next import removes what a killed one has left. */
+/** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';
-/** Changes under way at once, and the length of their lines. */
+/** Limits on the changes in flight: their number, and the total length of their lines. */
 const PENDING_MAX = 1024;
 const PENDING_LENGTH_MAX = 4 * 1024 * 1024;
 
 export interface ImportOptions {
-  /** Overrides the size in the first line, and is never exceeded: see OpenOptions. */
+  /** Overrides the limit in the export's first line, and is never raised automatically. See OpenOptions. */
   readonly logBytes?: number | undefined;
-  /** Takes an export whose end is missing, too, but for what is not whole there. */
+  /** Accepts a truncated export, and skips its incomplete last line and incomplete objects. */
   readonly isPartial?: boolean | undefined;
-  /** Stops the import between two lines, with ERR_ABORTED. */
+  /** Aborting stops the import between two lines, with ERR_ABORTED. */
   readonly signal?: AbortSignal | undefined;
   readonly report?: ReportProgress | undefined;
 }
 
 export interface Imported {
   readonly objects: number;
-  /** What is missing, or may be, a sentence each. */
+  /** Messages about data that was skipped or may be missing. */
   readonly notes: readonly string[];
 }
 
 /**
- * Rejects with ERR_INVALID_ARGUMENT if the directory has a store, or a line is wrong, which the message
- * names; ERR_LOCKED, ERR_LOG_FULL, ERR_DISK_FULL, and what `source` throws. The directory is as it was then.
+ * Creates a store in `directory` from the lines in `source`. If it fails, the directory is unchanged.
+ *
+ * Rejects with ERR_INVALID_ARGUMENT if the directory already contains a store or a line is invalid; the
+ * message names the line. Also rejects with ERR_LOCKED, ERR_LOG_FULL, ERR_DISK_FULL, or any error from
+ * `source`.
  */
 export async function importStore(
   directory: string,
@@ -64,7 +67,7 @@ export async function importStore(
     const lock = await lockDirectory(path, 'import');
     const unfinished = join(path, UNFINISHED);
     try {
-      // Another import may have been faster.
+      // Check again under the lock: another import may have finished first.
       checkEmpty(path);
       rmSync(unfinished, { recursive: true, force: true });
       const imported = await fillStore(unfinished, source, options);
@@ -84,16 +87,16 @@ export async function importStore(
 
 function checkEmpty(path: string): void {
   if (!hasStore(path)) return;
-  const text = 'the directory has a store already, and an import makes a new one';
+  const text = 'the directory already contains a store; import into a new directory';
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: directory=${path}`);
 }
 
-/** Returns the outermost directory that was made, if any. */
+/** Creates the directory and its parents. Returns the outermost directory that was created, if any. */
 function makeDirectory(path: string): string | undefined {
   try {
     return makeFolder(path);
   } catch (cause) {
-    const text = `the directory cannot be made: directory=${path}: ${(cause as Error).message}`;
+    const text = `the directory cannot be created: directory=${path}: ${(cause as Error).message}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   }
 }
@@ -103,13 +106,13 @@ function removeDirectory(path: string, outermost: string | undefined): void {
   try {
     for (let one = path; one.length >= outermost.length; one = dirname(one)) rmdirSync(one);
   } catch {
-    // There is something in it by now.
+    // The directory is no longer empty, so leave it.
   }
 }
 
 /**
- * The objects of a full store may exceed the limit in its export: they are laid out differently in a new log.
- * So that limit is raised afterwards if necessary. A limit that the user chose is enforced instead.
+ * Writes the objects, then raises the export's limit if necessary. The objects of a full store may exceed
+ * that limit because a new log lays them out differently. A limit that the user chose is enforced instead.
  */
 async function fillStore(
   directory: string,
@@ -158,16 +161,20 @@ async function writeObjects(
   const notes = marks.check(objects.lines, isPartial);
   notes.push(...(await objects.end(isPartial)));
   report?.(() => `${describe()}, writing a checkpoint`);
-  // What is in no entry of the log is in the checkpoint, and what was before is not needed.
+  // Some imported state exists only in memory until this checkpoint, and earlier entries are not needed.
   await tango.forget(await tango.checkpoint());
   await tango.flush();
-  // The checkpoint has measured the data.
+  // The checkpoint has measured the size of the data.
   const share = usage.data().bytes / dataBytesMax;
   const neededLogBytes = mayExceed ? raisedLimit(logBytes, share) : undefined;
   return { objects: objects.size, notes, neededLogBytes };
 }
 
-/** Doubles `logBytes` until the data fit. `share`: how much they take of what it allows. */
+/**
+ * Doubles `logBytes` until the data fits. Returns undefined if it already fits.
+ *
+ * @param share The size of the data divided by the size that `logBytes` allows.
+ */
 function raisedLimit(logBytes: number, share: number): number | undefined {
   if (share <= 1) return undefined;
   const raised = logBytes * 2 ** Math.ceil(Math.log2(share));
@@ -175,14 +182,14 @@ function raisedLimit(logBytes: number, share: number): number | undefined {
 }
 
 interface ReadLine {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** In characters. */
+  /** The length in characters. */
   readonly length: number;
   readonly fields: Fields;
 }
 
-/** `isPartial`: if the last line was cut, it is left out. */
+/** Parses the input lines. With `isPartial`, a truncated last line is skipped. */
 async function* readLines(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
@@ -198,14 +205,14 @@ async function* readLines(
     }
   }
   if (wrong === undefined || isPartial) return;
-  const text = 'it is the last line: if the export was cut there';
+  const text = 'this is the last line: if the export is truncated';
   throw new TangoError(wrong.code, `${wrong.message}; ${text}, --partial leaves it out`);
 }
 
 interface Begun {
   readonly className: string;
   readonly object: NewObject;
-  /** Where it was seen last. */
+  /** The number of the object's most recent line. */
   line: number;
 }
 
@@ -215,11 +222,14 @@ class NewObjects {
   readonly #begun = new Map<string, Begun>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
-  /** Entries that were left out because their deadlines have passed. */
+  /** The number of entries skipped because they had expired. */
   #expired = 0;
-  /** Lines of our own export whose times seem to have another unit, and the first such finding. */
+  /**
+   * For an export written by tangolog: how many lines have times that look like another unit, and the first
+   * such finding.
+   */
   #doubtful: { lines: number; readonly first: string } | undefined;
-  /** How many were taken. */
+  /** The number of lines imported. */
   lines = 0;
 
   constructor(tango: Tango, marks: ExportMarks) {
@@ -231,7 +241,7 @@ class NewObjects {
     return this.#begun.size;
   }
 
-  /** Waits if too much is under way. */
+  /** Imports one line. Waits if too many changes are in flight. */
   async take({ number: line, length, fields: all }: ReadLine): Promise<void> {
     const { object: name, class: className, ...fields } = all;
     const refuse = (error: Error) => Promise.reject(wrongLine(line, error));
@@ -246,7 +256,7 @@ class NewObjects {
       return result;
     };
     const taken = take().catch(refuse);
-    // It is waited for later.
+    // Prevents an unhandled rejection until #settled() awaits the promise.
     taken.catch(() => {});
     this.#pending.push(taken);
     this.#pendingLength += length;
@@ -254,7 +264,11 @@ class NewObjects {
     if (isFull) await this.#settled();
   }
 
-  /** Returns what was left out or is doubtful, a sentence each. `isPartial`: objects may be incomplete. */
+  /**
+   * Finishes all objects, and returns messages about skipped or doubtful data.
+   *
+   * @param isPartial Whether incomplete objects are dropped instead of failing the import.
+   */
   async end(isPartial: boolean): Promise<string[]> {
     await this.#settled();
     const notes: string[] = [];
@@ -270,7 +284,7 @@ class NewObjects {
         inLine(line, () => object.end?.());
       } catch (error) {
         if (!isPartial) throw error;
-        notes.push(`${show(name)} is not whole, and left out`);
+        notes.push(`${show(name)} is incomplete and was skipped`);
         this.#begun.delete(name);
         await this.#tango.drop(name);
       }
@@ -278,7 +292,10 @@ class NewObjects {
     return notes;
   }
 
-  /** Our own export is never refused: it has such times after a fake clock or an enormous `ttlMs`. */
+  /**
+   * Rejects times that look like another unit. An export written by tangolog only gets a note, because a
+   * fake clock or a huge `ttlMs` produces such times.
+   */
   #checkUnits(line: number, fields: Fields): void {
     const finding = findWrongUnit(fields);
     if (finding === undefined) return;
@@ -291,18 +308,18 @@ class NewObjects {
     const pending = this.#pending;
     this.#pending = [];
     this.#pendingLength = 0;
-    // In their order, so that the first line that is wrong is reported.
+    // Await in order, so that the first invalid line is the one reported.
     for (const one of pending) await one;
   }
 
   async #objectOf(line: number, name: unknown, type: unknown, fields: Fields): Promise<Begun> {
     if (typeof name !== 'string' || typeof type !== 'string') {
-      throw new LineError('a line has "object" and "class", both of them texts');
+      throw new LineError('"object" and "class" are required, and must be strings');
     }
     const known = this.#begun.get(name);
     if (known?.className === type) return known;
     if (known !== undefined) {
-      throw new LineError(`${show(name)} is of class ${show(known.className)} in the lines before`);
+      throw new LineError(`${show(name)} has class ${show(known.className)} in earlier lines`);
     }
     const object = await classOfLine(type, fields).begin(this.#tango, name);
     const begun = { className: type, object, line };
@@ -319,7 +336,9 @@ function inLine<T>(line: number, read: () => T): T {
   }
 }
 
-/** The code tells whether the line is wrong, or there is no room for it. */
+/**
+ * Adds the line number to an error. The code is preserved, to distinguish an invalid line from a full log.
+ */
 function wrongLine(line: number, cause: Error): TangoError {
   const code = cause instanceof TangoError ? cause.code : 'ERR_INVALID_ARGUMENT';
   return new TangoError(code, `line ${line}: ${cause.message}`, { cause });

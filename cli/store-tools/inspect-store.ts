@@ -1,4 +1,4 @@
-/** What is in a store, for people and for programs. */
+/** `tangolog inspect`: reports a store's contents, as data and as text. */
 import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
 import { holderOf } from '../../runtime/journal/directory-lock.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
@@ -16,35 +16,35 @@ export interface StoreReport {
   readonly format: number;
   readonly fileBytes: number;
   readonly shape: StoreShape;
-  /** The remembered `logBytes`; null: the store has no limit. */
+  /** The stored `logBytes`, or null if the store has no limit. */
   readonly limit: number | null;
-  /** The process that has the store open; null: there is none. What follows is known only then. */
+  /** The process that has the store open, or null. `log` and `objects` are present only if this is null. */
   readonly openIn: Pick<DirectoryHolder, 'pid' | 'host' | 'since'> | null;
   readonly log?: LogReport;
   readonly objects?: readonly ObjectReport[];
 }
 
 export interface LogReport {
-  /** Positions below it are trimmed. */
+  /** The first position that is not trimmed. */
   readonly first: number;
-  /** The next position. */
+  /** The next position to be written. */
   readonly tail: number;
   readonly closed: boolean;
   readonly lastBatch: { readonly number: number; readonly offset: number | null };
-  /** Of a batch that was being written when the process ended: it was never acknowledged. */
+  /** The size of a batch that was being written when the process exited. It was never acknowledged. */
   readonly cutBytes: number;
 }
 
 export interface ObjectReport {
   readonly name: string;
   readonly class: string;
-  /** null: the class has none, or is the application's own. */
+  /** The number of elements, or null if the class has no elements or is a custom class. */
   readonly elements: number | null;
-  /** Of its state in a checkpoint; null: unknown. */
+  /** The size of the object's state in a checkpoint, or null if it is unknown. */
   readonly bytes: number | null;
 }
 
-/** Rejects as withStored, but not if the store is open elsewhere. */
+/** Inspects a store. Rejects like withStored, except that an open store yields a report without contents. */
 export async function inspectStore(
   directory: string,
   report?: ReportProgress,
@@ -105,19 +105,19 @@ export function describeStore(report: StoreReport): string {
   if (openIn !== null) {
     const { pid = 'unknown', host = 'unknown', since = 'unknown' } = openIn;
     rows.push(['open', `in process ${pid} on ${host} since ${since}`]);
-    return `${lined(rows)}\n\nIts contents change while it is open, and are not shown.`;
+    return `${lined(rows)}\n\nThe contents are not shown, because they change while the store is open.`;
   }
   if (log !== undefined) rows.push(...logRows(log));
   return `${lined(rows)}\n\n${objectTable(report.objects ?? [])}`;
 }
 
 function logRows({ first, tail, closed, lastBatch, cutBytes }: LogReport): string[][] {
-  const cut = `; ${grouped(cutBytes)} bytes of an unfinished change are left out`;
+  const cut = `; ${grouped(cutBytes)} bytes of an incomplete change are ignored`;
   const { number, offset } = lastBatch;
   const end = offset === null ? 'none' : `number ${grouped(number)}, ends at offset ${offset}`;
   return [
     ['open', 'no'],
-    ['closed', (closed ? 'yes' : 'no: its process ended before') + (cutBytes > 0 ? cut : '')],
+    ['closed', (closed ? 'yes' : 'no: its process exited first') + (cutBytes > 0 ? cut : '')],
     ['positions', `${grouped(tail - first)} live, ${grouped(first)} trimmed`],
     ['last batch', end],
   ];
@@ -133,10 +133,11 @@ function objectTable(objects: readonly ObjectReport[]): string {
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
 
-/** A name may have anything in it, and a terminal obeys some of that. */
+/** Quotes and escapes a name if necessary, because a terminal interprets control characters. */
 function printable(name: string): string {
   if (/^[^\p{C}\p{Z}"]+$/u.test(name)) return name;
-  // JSON leaves some characters as they are that change the direction of a text, or begin a command.
+  // JSON.stringify leaves some control characters unescaped, such as bidirectional overrides and C1
+  // controls.
   const escaped = (one: string): string => `\\u{${one.codePointAt(0)?.toString(16)}}`;
   return JSON.stringify(name).replace(/\p{C}/gu, escaped);
 }

@@ -1,4 +1,4 @@
-/** The store tools with and without a limit, and with a history that opening does not read. */
+/** Tests the store tools with and without a size limit, and with history that `open` does not read. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Stores that the commits 043dbf7 and 51ba2f9 have written open, with everything in them. Their processes
- * were killed in the midst of changes, holding locks, ephemeral nodes or jobs (formats/README.md).
+ * Stores written by commits 043dbf7 and 51ba2f9 open with all their contents. Their processes were killed
+ * in the middle of changes, while holding locks, ephemeral nodes or jobs (formats/README.md).
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 
 const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
-/** What the last life of each store has noted before it was killed. */
+/** The values that each store's last process recorded before it was killed. */
 const LEFT = {
   small: {
     token: 5,
@@ -60,7 +60,7 @@ function unpacked(name: string): Buffer {
   return gunzipSync(readFileSync(join(FOLDER, `${name}.gz`)));
 }
 
-/** The lines of the objects, without those about the export. */
+/** Returns an export's lines without its first and last line. */
 function objectLines(text: string): string[] {
   return text.split('\n').filter((line) => !line.startsWith('{"tangolog"'));
 }
@@ -107,7 +107,7 @@ async function checkNumbers(tango: Tango, left: Left): Promise<void> {
 }
 
 for (const [name, left] of Object.entries(LEFT)) {
-  released(`${name}: every object, its past, and numbers that go on`, async () => {
+  released(`${name}: objects and history are intact, and counters resume`, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
     writeFileSync(join(directory, 'log'), unpacked(`043dbf7/${name}.log`));
     const lines = objectLines(unpacked(`043dbf7/${name}.jsonl`).toString());
@@ -124,15 +124,15 @@ for (const [name, left] of Object.entries(LEFT)) {
   });
 }
 
-/** What the process that wrote the store of 51ba2f9 noted before it was killed. */
+/** The values that the 51ba2f9 store's process recorded before it was killed. */
 interface Facts {
-  /** Right after its checkpoint. */
+  /** The position right after its checkpoint. */
   readonly position: number;
   readonly dueAt: Record<string, number>;
   /** The first keys of the map `many`. */
   readonly order: string[];
   readonly token: number;
-  /** By map and half: two deadlines and a version. */
+  /** Two deadlines and a version for each map, before and after the checkpoint. */
   readonly [map: `${string} ${string}`]: number[];
 }
 
@@ -143,7 +143,7 @@ async function checkMaps(tango: Tango, facts: Facts): Promise<void> {
     sorted,
     log: await tango.map('log', { values: 'log' }),
   };
-  // Each was written once before the checkpoint, and once after it.
+  // Each map was written once before the checkpoint and once after it.
   for (const half of ['before', 'after']) {
     for (const [name, map] of Object.entries(maps)) {
       const keys = ['lasts', 'is due', 'touched', 'for ever'].map((key) => `${half} ${key}`);
@@ -178,7 +178,7 @@ async function checkJobsAndPermits(tango: Tango, facts: Facts): Promise<void> {
   for (const hold of holds) await hold.release();
 }
 
-/** The keys and attempts of the next jobs. */
+/** Runs the next `count` jobs, and returns their keys and attempt numbers. */
 async function nextJobs(tango: Tango, name: string, count: number): Promise<string[]> {
   const taken: string[] = [];
   const stop = new AbortController();
@@ -193,7 +193,7 @@ released('51ba2f9: deadlines, cleared ranges, jobs and permits', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
   writeFileSync(join(directory, 'log'), unpacked('51ba2f9/killed.log'));
   const facts: Facts = JSON.parse(readFileSync(join(FOLDER, '51ba2f9/facts.json'), 'utf8'));
-  // First as it was left, then from the checkpoint that this version has written.
+  // Open the original store first, then reopen it from the checkpoint that this version wrote.
   for (const isAsLeft of [true, false]) {
     await using tango = await open({ directory });
     if (isAsLeft)

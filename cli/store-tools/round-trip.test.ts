@@ -1,4 +1,4 @@
-/** Stores that are exported and imported: the new one has what the old one had, and exports the same. */
+/** A store imported from an export has the same contents as the original, and produces the same export. */
 import {
   mkdirSync,
   mkdtempSync,
@@ -49,7 +49,10 @@ async function* pieceOf(text: string | Uint8Array): AsyncGenerator<Uint8Array> {
   yield Buffer.from(text);
 }
 
-/** Makes a store, and a second one from its export; checks that both export the same, open or not. */
+/**
+ * Creates a store and imports its export into a second store. Checks that the running log and both stores
+ * produce the same export.
+ */
 async function copied(
   fill: (tango: Tango) => Promise<unknown>,
 ): Promise<{ copy: string; text: string }> {
@@ -60,7 +63,8 @@ async function copied(
     for await (const line of tango.export()) running += line;
   });
   const text = await exported(store);
-  // close() gives back a running job. A checkpoint changes how the state of an own class is encoded.
+  // Two lines may differ: close() requeues a running job, and a checkpoint changes how a custom object's
+  // state is encoded.
   const changing = /^.*"class":("jobs","key":"running"|"journal").*\n/gm;
   assert.fixture(running.replace(changing, ''), text.replace(changing, ''));
   if (running !== text) assert.equal(await journalIn(running), await journalIn(text));
@@ -71,7 +75,7 @@ async function copied(
   return { copy, text };
 }
 
-/** What an import of `text` has in the object `journal`. */
+/** Imports `text`, and returns the contents of the object `journal`. */
 async function journalIn(text: string): Promise<unknown> {
   const directory = newPlace();
   await importStore(directory, pieceOf(text));
@@ -79,7 +83,7 @@ async function journalIn(text: string): Promise<unknown> {
   return (await tango.object(Journal, 'journal')).lines;
 }
 
-/** The lines of an object, without what is the same in all of them. */
+/** Returns an object's lines without the `object` and `class` fields. */
 function linesOf(text: string, object: string): unknown[] {
   const all = text.trimEnd().split('\n');
   const own = all.map((line) => JSON.parse(line)).filter((line) => line.object === object);
@@ -111,7 +115,7 @@ class Journal extends TangoObject<unknown> {
   }
 }
 
-/** Only its class can tell which places in the log it keeps. */
+/** A custom class with log references, which cannot be exported without the class. */
 class Places extends Journal {
   static override readonly typeName: string = 'places';
 
@@ -125,14 +129,14 @@ class Places extends Journal {
 const KEYS = ['b', 'a', 10, 9, null, [2, 'x'], [2], new Date(5), Uint8Array.of(1)];
 
 inLongRun(roundTrip)(
-  'what is complete only at the end survives checkpoints on the way',
+  'objects that are completed at the end of an import survive intermediate checkpoints',
   async () => {
     const { copy } = await copied(async (tango) => {
       await (await tango.object(Journal, 'journal')).add('first');
       await (await tango.namespace('nodes')).create('/first', 1);
       const ledgers = await tango.ledgers('ledgers');
       await ledgers.append(await ledgers.create(), Uint8Array.of(1));
-      // A change takes several times as much as its element does in a checkpoint.
+      // Trigger checkpoints: a change is several times larger than its element in a checkpoint.
       const map = await tango.map('map');
       await Promise.all(Array.from({ length: 5000 }, (_, i) => map.set(i, i)));
     });
@@ -144,7 +148,7 @@ inLongRun(roundTrip)(
   },
 );
 
-/** Of each class, what only some of its objects have. */
+/** Creates objects of every class, including their special cases. */
 async function fillAll(tango: Tango): Promise<void> {
   await (await tango.list('list')).push(3, 1, 2);
   await (await tango.queue('queue')).push('first', undefined, 'last');
@@ -189,7 +193,7 @@ async function fillNodes(tango: Tango): Promise<void> {
   await namespace.create('/alive', 1, { ephemeral: true });
 }
 
-/** One job waits, one repeats, one runs, one has failed, and this process takes no more. */
+/** Creates a waiting, a repeating, a running and a failed job, and then stops the worker. */
 async function fillWork(tango: Tango): Promise<void> {
   const work = await tango.jobs<string>('work');
   await work.add('broken', { key: 'failed', retries: 0, priority: 9 });
@@ -231,7 +235,7 @@ async function checkWork(tango: Tango): Promise<void> {
   assert.equal(done, ['running', 'waiting'], 'threads of the new store take them');
 }
 
-roundTrip('objects of every class are as they were, and go on', async () => {
+roundTrip('objects of every class are unchanged and remain usable', async () => {
   const { copy, text } = await copied(fillAll);
   assert.equal(linesOf(text, 'queue'), [{ value: { $undefined: true } }, { value: 'last' }]);
   assert.equal(linesOf(text, 'empty'), [{}]);
@@ -291,7 +295,7 @@ async function checkNodes(tango: Tango): Promise<void> {
   assert.is(path, '/jobs/j-0000000003');
 }
 
-inLongRun(roundTrip)('a store that has outgrown its first size fits into the copy', async () => {
+inLongRun(roundTrip)('imports a store that has outgrown its initial size', async () => {
   const store = newPlace();
   await inStore(store, async (tango) => tango.register('register'));
   const tango = await open({ directory: store, logBytes: 2 ** 22, durability: 'later' });
@@ -314,7 +318,7 @@ const anyObjects = fc.record({
   name: fc.string({ unit: 'binary', maxLength: 20 }).map((name) => `any ${name}`),
 });
 
-inLongRun(roundTrip)('stores with anything in them', async () => {
+inLongRun(roundTrip)('stores with random contents survive a round trip', async () => {
   await checkRandom(
     'cli/store-tools/round-trip',
     anyObjects,
@@ -339,7 +343,7 @@ inLongRun(roundTrip)('stores with anything in them', async () => {
   );
 });
 
-roundTrip('of an export that was cut, what is whole is imported on demand', async () => {
+roundTrip('imports the complete part of a truncated export only with --partial', async () => {
   const sizes = '{"tangolog":2,"logBytes":262144,"entryBytesMax":4096}';
   const state = '{"object":"own","class":"journal","state":"AAAAAAAA"}';
   const whole = `${sizes}\n${MAP}${state}\n`;
@@ -358,7 +362,7 @@ roundTrip('of an export that was cut, what is whole is imported on demand', asyn
   const copy = newPlace();
   const { objects, notes } = await importStore(copy, pieceOf(cut), { isPartial: true });
   assert.is(objects, 1);
-  assert.equal(notes, [told, '"own" is not whole, and left out']);
+  assert.equal(notes, [told, '"own" is incomplete and was skipped']);
   const text = await exported(copy);
   assert.equal(linesOf(text, 'm'), [{ key: 1, value: 2 }]);
   assert.not.match(text, 'own');
@@ -394,13 +398,13 @@ function existing(directory: string): string[] | undefined {
 const MAP = '{"object":"m","class":"map","key":1,"value":2}\n';
 
 const REFUSED = [
-  ['a line that is none', `${MAP}\n\n[1]`, 'line 4: a line must be an object'],
+  ['a line that is not an object', `${MAP}\n\n[1]`, 'line 4: a line must be an object'],
   [
     'an unknown class',
     '{"object":"m","class":"mpa","key":1}',
     'line 1: there is no class "mpa": did you mean map?',
   ],
-  ['a key that is there twice', `${MAP}${MAP}`, 'line 2: the map has this key already'],
+  ['a duplicate key', `${MAP}${MAP}`, 'line 2: the map has this key already'],
   [
     'a state in which a piece is missing',
     '{"object":"j","class":"journal","state":"ARsAAAAy"}',
@@ -409,7 +413,7 @@ const REFUSED = [
   ['an empty file', ' \n', 'there are no lines to import'],
   ['a later format', '{"tangolog":3}', 'line 1: a later version of tangolog has written these'],
   [
-    'a property with a typing error',
+    'a misspelled property',
     '{"object":"m","class":"map","key":1,"valeu":2}',
     'line 1: this line has no "valeu": did you mean value?',
   ],
@@ -417,23 +421,19 @@ const REFUSED = [
   [
     'a name with two classes',
     `${MAP}{"object":"m","class":"set"}`,
-    'line 2: "m" is of class "map" in the lines before',
+    'line 2: "m" has class "map" in earlier lines',
   ],
   [
-    'a key that has no order',
+    'a key that cannot be sorted',
     '{"object":"s","class":"sorted-map","key":{},"value":1}',
     'line 1: key must be null, a boolean',
   ],
   [
-    'a counter that is no number',
+    'a counter that is not a number',
     '{"object":"c","class":"counter","value":"5"}',
     'line 1: n must be an integer',
   ],
-  [
-    'a size that cannot be',
-    `{"tangolog":1,"logBytes":5}\n${MAP}`,
-    'line 1: logBytes must be an integer',
-  ],
+  ['an invalid size', `{"tangolog":1,"logBytes":5}\n${MAP}`, 'line 1: logBytes must be an integer'],
   [
     'a node before its parent',
     '{"object":"n","class":"namespace","path":"/a/b"}',
@@ -447,23 +447,23 @@ const REFUSED = [
 ] as const;
 
 for (const [what, text, message] of someOf(REFUSED, 1)) {
-  roundTrip(`an import refuses ${what}, and leaves nothing`, async () => {
+  roundTrip(`an import rejects ${what}, and leaves nothing behind`, async () => {
     const { message: told } = await refusal(text);
     assert.ok(told.startsWith(message), told);
   });
 }
 
-roundTrip('an import leaves a directory with a store as it was', async () => {
+roundTrip('an import leaves an existing store unchanged', async () => {
   const store = newPlace();
   mkdirSync(store);
   writeFileSync(join(store, 'log'), 'a store');
   const { code, message } = await refusal(MAP, store);
   assert.is(code, 'ERR_INVALID_ARGUMENT');
-  assert.match(message, 'the directory has a store already');
+  assert.match(message, 'the directory already contains a store');
 });
 
 inLongRun(roundTrip)(
-  'an import that runs out of room leaves nothing, and no more than there was',
+  'an import that runs out of space leaves the directory unchanged',
   async () => {
     const store = newPlace();
     mkdirSync(store);

@@ -1,4 +1,4 @@
-/** `tangolog inspect`, `verify`, `export` and `import`, as they are typed. */
+/** Tests `tangolog inspect`, `verify`, `export` and `import` through the command line. */
 import { spawn, spawnSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -76,7 +76,7 @@ commands.before(async () => {
 
 commands.after(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Everything about the files, but for when they were read. */
+/** Returns the contents and metadata of all files, except for their access times. */
 function stateOf(directory: string): unknown {
   return readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
     const path = join(entry.parentPath, entry.name);
@@ -95,7 +95,7 @@ const EXPORT = [
   '',
 ].join('\n');
 
-commands('inspect, verify and export tell what is there, and change nothing', async () => {
+commands('inspect, verify and export report the contents, and change nothing', async () => {
   const before = stateOf(store);
   const { code, out } = await run('inspect', store);
   assert.is(code, 0);
@@ -113,36 +113,39 @@ commands('inspect, verify and export tell what is there, and change nothing', as
   assert.equal(stateOf(store), before);
 });
 
-commands('a store that is open shows its size alone, and its objects after a crash', async () => {
-  const crashed = join(folder, 'crashed');
-  await inStore(store, async (tango) => {
-    await (await tango.map('crashed')).set('carol', 3);
-    await tango.flush();
-    mkdirSync(crashed);
-    for (const name of ['log', 'lock']) copyFileSync(join(store, name), join(crashed, name));
-    await tango.drop('crashed');
-    const { code, out } = await run('inspect', store);
-    assert.is(code, 0);
-    assert.match(out, new RegExp(`^open {8}in process ${process.pid} on `, 'm'));
-    assert.not.match(out, 'accounts');
-    for (const command of ['verify', 'export']) {
-      const refused = await run(command, store);
-      assert.is(refused.code, 1);
-      assert.is(refused.out, '');
-      assert.match(
-        refused.err,
-        /^ERR_LOCKED: the directory of a log is already open in this process: /,
-      );
-    }
-  });
-  const before = stateOf(crashed);
-  const { out } = await run('inspect', crashed);
-  assert.match(out, /^closed {6}no: its process ended before$/m);
-  assert.match(out, /^crashed +map +1 +\d+$/m);
-  assert.equal(stateOf(crashed), before, 'the lock of the dead process is there as well');
-});
+commands(
+  'inspect shows only the size of an open store, and the objects of a crashed store',
+  async () => {
+    const crashed = join(folder, 'crashed');
+    await inStore(store, async (tango) => {
+      await (await tango.map('crashed')).set('carol', 3);
+      await tango.flush();
+      mkdirSync(crashed);
+      for (const name of ['log', 'lock']) copyFileSync(join(store, name), join(crashed, name));
+      await tango.drop('crashed');
+      const { code, out } = await run('inspect', store);
+      assert.is(code, 0);
+      assert.match(out, new RegExp(`^open {8}in process ${process.pid} on `, 'm'));
+      assert.not.match(out, 'accounts');
+      for (const command of ['verify', 'export']) {
+        const refused = await run(command, store);
+        assert.is(refused.code, 1);
+        assert.is(refused.out, '');
+        assert.match(
+          refused.err,
+          /^ERR_LOCKED: the directory of a log is already open in this process: /,
+        );
+      }
+    });
+    const before = stateOf(crashed);
+    const { out } = await run('inspect', crashed);
+    assert.match(out, /^closed {6}no: its process exited first$/m);
+    assert.match(out, /^crashed +map +1 +\d+$/m);
+    assert.equal(stateOf(crashed), before, 'the lock of the dead process is there as well');
+  },
+);
 
-commands('verify names the place of damage, and changes nothing', async () => {
+commands('verify reports the location of damage, and changes nothing', async () => {
   const damaged = join(folder, 'damaged');
   await inStore(damaged, async (tango) => {
     const list = await tango.list('list');
@@ -158,42 +161,38 @@ commands('verify names the place of damage, and changes nothing', async () => {
   assert.is(code, 1);
   const [, offset] =
     /^ERR_CORRUPT: the store is damaged: file=log, offset=(\d+)\n$/.exec(err) ?? [];
-  // That of the batch in which it is.
+  // The reported offset is the start of the damaged batch.
   assert.ok(at - Number(offset) > 0 && at - Number(offset) < 400, err);
   assert.equal(stateOf(damaged), before);
   assert.is((await run('export', damaged, join(folder, 'none'))).code, 1);
   assert.not(existsSync(join(folder, 'none')), 'half an export is none');
 });
 
-commands(
-  'import reads standard input as a spreadsheet saves it, and export writes a file',
-  async () => {
-    const copy = join(folder, 'new', 'copy');
-    const file = join(folder, 'export.jsonl');
-    const child = spawn(process.execPath, [CLI, 'import', copy], {
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
-    try {
-      let told = '';
-      for (const output of [child.stdout, child.stderr])
-        output.on('data', (text) => (told += text));
-      const ended = new Promise((resolve) => child.once('close', resolve));
-      child.stdin.end(Buffer.from(`\ufeff${EXPORT.replaceAll('\n', '\r\n')}`, 'utf16le'));
-      assert.is(await within(RUN_MS_MAX, 'an import', ended), 0, told);
-      assert.is(withoutProgress(told), `imported 2 objects into ${copy}\n`);
-    } finally {
-      child.kill('SIGKILL');
-    }
-    writeFileSync(file, 'an older one');
-    assert.is((await run('export', copy, file)).out, `exported 2 objects to ${file}\n`);
-    assert.is(readFileSync(file, 'utf8'), EXPORT);
-    const again = await run('import', copy, file);
-    assert.is(again.code, 1);
-    assert.match(again.err, /^ERR_INVALID_ARGUMENT: the directory has a store already/);
-  },
-);
+commands('import reads UTF-16 from standard input, and export writes a file', async () => {
+  const copy = join(folder, 'new', 'copy');
+  const file = join(folder, 'export.jsonl');
+  const child = spawn(process.execPath, [CLI, 'import', copy], {
+    stdio: ['pipe', 'pipe', 'pipe'],
+  });
+  try {
+    let told = '';
+    for (const output of [child.stdout, child.stderr]) output.on('data', (text) => (told += text));
+    const ended = new Promise((resolve) => child.once('close', resolve));
+    child.stdin.end(Buffer.from(`\ufeff${EXPORT.replaceAll('\n', '\r\n')}`, 'utf16le'));
+    assert.is(await within(RUN_MS_MAX, 'an import', ended), 0, told);
+    assert.is(withoutProgress(told), `imported 2 objects into ${copy}\n`);
+  } finally {
+    child.kill('SIGKILL');
+  }
+  writeFileSync(file, 'an older one');
+  assert.is((await run('export', copy, file)).out, `exported 2 objects to ${file}\n`);
+  assert.is(readFileSync(file, 'utf8'), EXPORT);
+  const again = await run('import', copy, file);
+  assert.is(again.code, 1);
+  assert.match(again.err, /^ERR_INVALID_ARGUMENT: the directory already contains a store/);
+});
 
-/** Runs the command line in a shell, where $TANGOLOG stands for it. */
+/** Runs a shell command, in which $TANGOLOG expands to the program. */
 function inShell(command: string): Ended {
   const env = { ...process.env, TANGOLOG: `${process.execPath} ${CLI}`, STORE: store };
   const { status, stdout, stderr } = spawnSync('bash', ['-c', command], {
@@ -206,10 +205,10 @@ function inShell(command: string): Ended {
 }
 
 if (existsSync('/dev/full')) {
-  commands('output that cannot be written is told, and ends with 1', () => {
+  commands('reports an output error, and exits with 1', () => {
     const [full, closed] = [
       inShell('$TANGOLOG export $STORE > /dev/full'),
-      // `true` reads nothing, and has ended.
+      // `true` has exited, so the pipe has no reader.
       inShell('exec 3> >(true); wait $!; $TANGOLOG --version >&3'),
     ];
     const text = 'the output cannot be written: ';
@@ -226,7 +225,7 @@ if (existsSync('/dev/full')) {
   });
 }
 
-commands('an export is compressed by its name or with --gzip, and imported as it is', async () => {
+commands('a .gz name or --gzip compresses an export, and import detects it', async () => {
   const file = join(folder, 'night.jsonl.gz');
   assert.is((await run('export', store, file)).code, 0);
   assert.is(gunzipSync(readFileSync(file)).toString(), EXPORT);
@@ -236,49 +235,55 @@ commands('an export is compressed by its name or with --gzip, and imported as it
   assert.equal({ code, err }, { code: 0, err: '' });
 });
 
-commands('an export that is interrupted leaves the older one, and nothing beside it', async () => {
-  const nights = join(folder, 'nights');
-  mkdirSync(nights);
-  writeFileSync(join(nights, 'night.jsonl'), 'an older one');
-  const target = new URL(`./export-target${extname(import.meta.url)}`, import.meta.url);
-  const program = `
+commands(
+  'an interrupted export preserves the older file, and leaves no temporary file',
+  async () => {
+    const nights = join(folder, 'nights');
+    mkdirSync(nights);
+    writeFileSync(join(nights, 'night.jsonl'), 'an older one');
+    const target = new URL(`./export-target${extname(import.meta.url)}`, import.meta.url);
+    const program = `
     import { writingTo } from ${JSON.stringify(target.href)};
     await writingTo('store', 'night.jsonl')(async (write) => {
       await write('half of a new one');
       process.kill(process.pid, 'SIGTERM');
       await new Promise((resolve) => setTimeout(resolve, ${RUN_MS_MAX}));
     });`;
-  const args = ['--input-type=module', '--eval', program];
-  const { signal } = spawnSync(process.execPath, args, { cwd: nights, timeout: 2 * RUN_MS_MAX });
-  assert.is(signal, 'SIGTERM');
-  assert.equal(readdirSync(nights), ['night.jsonl']);
-  assert.is(readFileSync(join(nights, 'night.jsonl'), 'utf8'), 'an older one');
-});
+    const args = ['--input-type=module', '--eval', program];
+    const { signal } = spawnSync(process.execPath, args, { cwd: nights, timeout: 2 * RUN_MS_MAX });
+    assert.is(signal, 'SIGTERM');
+    assert.equal(readdirSync(nights), ['night.jsonl']);
+    assert.is(readFileSync(join(nights, 'night.jsonl'), 'utf8'), 'an older one');
+  },
+);
 
-commands('an import that waits for its input is interrupted, and leaves nothing', async () => {
-  const copy = join(folder, 'interrupted');
-  const child = spawn(process.execPath, [CLI, 'import', copy], {
-    stdio: ['pipe', 'ignore', 'pipe'],
-  });
-  try {
-    let err = '';
-    child.stderr.on('data', (text) => (err += text));
-    const ended = new Promise((resolve) => child.once('close', resolve));
-    child.stdin.write(EXPORT.slice(0, -10));
-    const begun = async (): Promise<void> => {
-      while (!existsSync(join(copy, 'import.unfinished'))) await setTimeout(10);
-    };
-    await within(RUN_MS_MAX, 'an import', begun());
-    child.kill('SIGTERM');
-    assert.is(await within(RUN_MS_MAX, 'its end', ended), 1, err);
-    assert.is(withoutProgress(err), 'ERR_ABORTED: the import was interrupted\n');
-  } finally {
-    child.kill('SIGKILL');
-  }
-  assert.not(existsSync(copy));
-});
+commands(
+  'an import that is interrupted while waiting for input leaves nothing behind',
+  async () => {
+    const copy = join(folder, 'interrupted');
+    const child = spawn(process.execPath, [CLI, 'import', copy], {
+      stdio: ['pipe', 'ignore', 'pipe'],
+    });
+    try {
+      let err = '';
+      child.stderr.on('data', (text) => (err += text));
+      const ended = new Promise((resolve) => child.once('close', resolve));
+      child.stdin.write(EXPORT.slice(0, -10));
+      const begun = async (): Promise<void> => {
+        while (!existsSync(join(copy, 'import.unfinished'))) await setTimeout(10);
+      };
+      await within(RUN_MS_MAX, 'an import', begun());
+      child.kill('SIGTERM');
+      assert.is(await within(RUN_MS_MAX, 'its end', ended), 1, err);
+      assert.is(withoutProgress(err), 'ERR_ABORTED: the import was interrupted\n');
+    } finally {
+      child.kill('SIGKILL');
+    }
+    assert.not(existsSync(copy));
+  },
+);
 
-commands('what is not there is not made', async () => {
+commands('a missing store or file is an error, and nothing is created', async () => {
   const before = readdirSync(folder);
   const none = join(folder, 'none');
   for (const command of ['inspect', 'verify', 'export']) {
@@ -298,11 +303,11 @@ commands('what is not there is not made', async () => {
   assert.equal(readdirSync(folder), before);
 });
 
-commands('wrong usage is told in one sentence', async () => {
+commands('reports a usage error in one sentence', async () => {
   for (const [args, message] of [
     [['verify'], 'verify needs an argument: directory of a store, as given to open({ directory })'],
-    [['inspect', ''], 'the path of a directory was expected: ""'],
-    [['import', '', 'a'], 'the path of a directory was expected: ""'],
+    [['inspect', ''], 'the directory path must not be empty'],
+    [['import', '', 'a'], 'the directory path must not be empty'],
     [['verify', 'a', 'b'], 'verify takes one argument: "a" "b"'],
     [['export', 'a', 'b', 'c'], 'export takes 2 arguments: "a" "b" "c"'],
     [['inspect', 'a', '--jsn'], 'inspect has no option --jsn: did you mean --json?'],

@@ -1,4 +1,4 @@
-/** `tangolog inspect`, `verify`, `export` and `import`: what they print, and how they end. */
+/** The commands `tangolog inspect`, `verify`, `export` and `import`: options, output and exit codes. */
 import { Command } from 'commander';
 import { TangoError } from '../../common/tango-error.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
@@ -9,7 +9,7 @@ import { bytesOption, UsageError } from '../text/option-values.ts';
 
 const DIRECTORY = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
-const EXIT = 'Exit: 0 done, 1 failed, 2 wrong usage.';
+const EXIT = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
   return [inspectCommand(), verifyCommand(), exportCommand(onExit), importCommand()];
@@ -17,13 +17,13 @@ export function storeCommands(onExit: (code: number) => void): Command[] {
 
 function inspectCommand(): Command {
   return new Command('inspect')
-    .summary('show what is in a store')
-    .description('shows what is in a store on disk, and changes nothing')
+    .summary('show the contents of a store')
+    .description('shows the contents of a store on disk, without modifying it')
     .argument('<dir>', DIRECTORY, directoryOf)
-    .option('--json', 'as one object of JSON, for programs')
+    .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      `\nOf a store that is open in a process, it shows the size alone.\n${EXIT}`,
+      `\nIf a process has the store open, only its size and that process are shown.\n${EXIT}`,
     )
     .action((directory: string, { json }: { json?: boolean }) =>
       told(async () => {
@@ -37,9 +37,9 @@ function inspectCommand(): Command {
 function verifyCommand(): Command {
   return new Command('verify')
     .summary('check a store for damage')
-    .description('reads all of a store on disk and plays its objects, and changes nothing')
+    .description('reads a whole store on disk and replays its objects, without modifying it')
     .argument('<dir>', DIRECTORY, directoryOf)
-    .addHelpText('after', '\nExit: 0 intact, 1 damaged, or open in a process, 2 wrong usage.')
+    .addHelpText('after', '\nExit: 0 intact, 1 damaged or in use, 2 usage error.')
     .action((directory: string) =>
       told(async () => {
         const { verifyStore } = await import('./verify-store.ts');
@@ -51,13 +51,11 @@ function verifyCommand(): Command {
 function exportCommand(onExit: (code: number) => void): Command {
   return new Command('export')
     .summary('write the objects of a store as JSON')
-    .description(
-      'writes all objects of a store on disk as lines of JSON, and changes nothing there',
-    )
+    .description('writes all objects of a store on disk as JSON lines, without modifying the store')
     .argument('<dir>', DIRECTORY, directoryOf)
-    .argument('[file]', 'to write, once all is exported; without it, or with -, standard output')
-    .option('--gzip', 'compress, as if the name of the file ended in .gz')
-    .addHelpText('after', `\nThe lines are described in docs/operations/store-tools.md.\n${EXIT}`)
+    .argument('[file]', 'output file, written atomically; standard output if omitted or -')
+    .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
+    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
       told(async () => {
         const { exportStore } = await import('./export-store.ts');
@@ -72,7 +70,9 @@ function exportCommand(onExit: (code: number) => void): Command {
         for (const one of missing) console.error(`not exported: ${one}`);
         if (otherEntries > 0) {
           const entries = count(otherEntries, 'entry', 'entries');
-          console.error(`not exported: ${entries} in streams of log.append, which are no objects`);
+          console.error(
+            `not exported: ${entries} in log.append streams, which belong to no object`,
+          );
         }
         if (!isStandard(file)) print(`exported ${count(objects, 'object')} to ${file}`);
         if (missing.length > 0) onExit(1);
@@ -87,27 +87,27 @@ interface ImportFlags {
 
 function importCommand(): Command {
   return new Command('import')
-    .summary('make a store from an export')
-    .description('makes a store on disk from the lines of an export: all of it, or nothing')
+    .summary('create a store from an export')
+    .description('creates a store on disk from an export, atomically')
     .argument(
       '<dir>',
-      'directory for the store, made if there is none; it must not have a store',
+      'directory for the new store, created if necessary; must not contain a store',
       directoryOf,
     )
-    .argument('[file]', 'to read, also compressed; without it, or with -, standard input')
+    .argument('[file]', 'input file, optionally gzipped; standard input if omitted or -')
     .option(
       '--log-bytes <size>',
-      'limit of the store, such as 512MiB; default: as exported, usually none',
+      "size limit, such as 512MiB (default: the export's limit, usually none)",
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
-    .option('--partial', 'import what is there of an export whose end is missing')
-    .addHelpText('after', `\nThe lines are described in docs/operations/store-tools.md.\n${EXIT}`)
+    .option('--partial', 'accept a truncated export')
+    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT}`)
     .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
       told(async () => {
         const { importStore } = await import('./import-store.ts');
         const { readingFrom } = await import('./export-source.ts');
         const source = await readingFrom(isStandard(file) ? undefined : file);
-        // The import rejects with it, if it still reads.
+        // If the import is still reading, it rejects with this error.
         source.on('error', () => {});
         await interruptible(SIGNALS, async (stop) => {
           stop.onabort = () => {
@@ -124,17 +124,20 @@ function importCommand(): Command {
     );
 }
 
-/** Not the current directory: `"$DATA"` is empty if a script has not set it. */
+/**
+ * Rejects an empty path instead of using the current directory: `"$DATA"` is empty if a script forgot to
+ * set it.
+ */
 function directoryOf(text: string): string {
   if (text !== '') return text;
-  throw new UsageError('the path of a directory was expected: ""');
+  throw new UsageError('the directory path must not be empty');
 }
 
 function isStandard(file: string | undefined): file is undefined | '-' {
   return file === undefined || file === '-';
 }
 
-/** Scripts look for the code, people read the sentence. */
+/** Runs a command, and prefixes the message of a TangoError with its code, so that scripts can match it. */
 async function told(run: () => Promise<void>): Promise<void> {
   try {
     await run();

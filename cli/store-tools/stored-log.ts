@@ -1,4 +1,4 @@
-/** A store on the disk as a log that only this process knows: read, and not changed. */
+/** Opens a store read-only, as a log that is private to this process. */
 
 import { shortBytes } from '../../runtime/dashboard/shown-figures.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
@@ -11,13 +11,15 @@ import type { ReportProgress } from '../text/delayed-progress.ts';
 
 export interface StoredOptions {
   readonly report?: ReportProgress | undefined;
-  /** Whether all history is verified first. Otherwise only what is read is verified. */
+  /** Whether to verify all history first. Otherwise only the parts that are read are verified. */
   readonly verifiesAll?: boolean;
 }
 
 /**
- * Calls `use` with all objects as they were last. Rejects with what it throws, ERR_LOCKED if the store is
- * open elsewhere, ERR_CORRUPT with file and offset, ERR_UNSUPPORTED, ERR_INVALID_ARGUMENT if there is none.
+ * Calls `use` with a snapshot of the store's latest state.
+ *
+ * Rejects with any error from `use`, with ERR_LOCKED if the store is open elsewhere, with ERR_CORRUPT
+ * (naming the file and offset), with ERR_UNSUPPORTED, or with ERR_INVALID_ARGUMENT if there is no store.
  */
 export async function withStored<T>(
   directory: string,
@@ -29,11 +31,11 @@ export async function withStored<T>(
   using store = new ReadOnlyStore(directory, { verifiesAll, onRead });
   await store.checkAlone();
   await using tango = await openReadOnly(store).catch(async (error: unknown) => {
-    // What looks damaged may be what another process is writing.
+    // Apparent damage may be another process's write in progress.
     await store.checkAlone();
     throw error;
   });
-  // Another process may have opened it while it was read.
+  // Another process may have opened the store while it was being read.
   await store.checkAlone();
   const at = await tango.at(tango.log.tailSync());
   assert(at instanceof Snapshot, 'a log has snapshots');

@@ -1,4 +1,4 @@
-/** Lines of files as people save them, in pieces of any size. */
+/** Tests splitting lines with common encodings and line endings, for any chunk size. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type TextLine, textLines } from './text-lines.ts';
@@ -27,7 +27,7 @@ const ENCODED: Readonly<Record<string, (text: string) => Buffer>> = {
   },
 };
 
-// Ċ and ਊ have the byte of a line feed in UTF-16.
+// In UTF-16, Ċ and ਊ contain the byte value of a line feed.
 const TEXT = ['{"a":"Ċਊ 😀"}', '', '  {"b":1} \t', '{"c":"é"}'];
 const EXPECTED = [
   { number: 1, text: '{"a":"Ċਊ 😀"}' },
@@ -36,7 +36,7 @@ const EXPECTED = [
 ];
 
 for (const [name, encode] of Object.entries(ENCODED)) {
-  lines(`${name} is read in pieces of any size, with any line ends`, async () => {
+  lines(`reads ${name} with any chunk size and any line ending`, async () => {
     for (const end of ['\n', '\r\n', '\r']) {
       for (const last of ['', end, end + end]) {
         const bytes = encode(TEXT.join(end) + last);
@@ -48,13 +48,13 @@ for (const [name, encode] of Object.entries(ENCODED)) {
   });
 }
 
-lines('a file without text has no lines', async () => {
+lines('a blank file has no lines', async () => {
   for (const text of ['', '\n', ' ', '\ufeff', '\r\n \r\n']) {
     assert.equal(await read(Buffer.from(text), 1), []);
   }
 });
 
-lines('the message names the line that is no text', async () => {
+lines('the error names the line that cannot be decoded', async () => {
   const bytes = Buffer.concat([
     Buffer.from('{}\n{}\n{"a":"'),
     Buffer.of(0xe9),
@@ -64,10 +64,10 @@ lines('the message names the line that is no text', async () => {
     () => new Error('it was read'),
     (one: Error) => one,
   );
-  assert.is(error.message, 'line 3: this is not text in UTF-8: save the file as UTF-8');
+  assert.is(error.message, 'line 3: the line is not valid UTF-8: save the file as UTF-8');
 });
 
-lines('a line may be longer than any piece', async () => {
+lines('a line may span many chunks', async () => {
   const text = 'x'.repeat(3_000_000);
   const found = await read(Buffer.from(`${text}\n1`), 65_536);
   assert.is(found[0].text, text);

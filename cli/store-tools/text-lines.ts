@@ -1,22 +1,23 @@
 /**
- * The lines of a text that arrives in pieces: UTF-8, or UTF-16 as some editors and spreadsheets save it, with
- * or without a byte-order mark, and with any line ends. Only one line at a time is in memory.
+ * Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
+ * spreadsheets write, with or without a byte-order mark and with any line endings. Only one line is in
+ * memory at a time.
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
 import { peeked } from './export-source.ts';
 
 export interface TextLine {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** Without white space around it; never empty. */
+  /** The trimmed line, which is never empty. */
   readonly text: string;
 }
 
 const LINE_FEED = 0x0a;
 const SLICE_BYTES = 16 * 1024 * 1024;
 
-/** `wrong` makes the error of a line that is no text. */
+/** Yields the non-empty lines. `wrong` creates the error for a line that cannot be decoded. */
 export async function* textLines(
   source: AsyncIterable<Uint8Array>,
   wrong: (line: number, cause: LineError) => Error,
@@ -24,9 +25,9 @@ export async function* textLines(
   let number = 0;
   try {
     for await (const { bytes, isEnded } of splitLines(inUtf8(source))) {
-      // Otherwise the file may have been cut, and half a character at its end is left out.
+      // A line without a terminator may be truncated, so ignore a partial character at its end.
       const whole = decoded(new TextDecoder('utf-8', EXACT), bytes, !isEnded);
-      // JSON has no line end within a value, so one by itself is that of an old system.
+      // JSON values cannot contain a raw carriage return, so a lone one is a line ending.
       for (const line of whole.replace(/\r$/, '').split('\r')) {
         number++;
         const text = line.trim();
@@ -38,10 +39,13 @@ export async function* textLines(
   }
 }
 
-/** A byte-order mark stays, and is white space to trim(). */
+/** These decoder options preserve a byte-order mark, which trim() then removes as white space. */
 const EXACT = { fatal: true, ignoreBOM: true };
 
-/** JSON begins with an ASCII character, whose other byte is 0 in UTF-16. */
+/**
+ * Converts UTF-16 input to UTF-8. UTF-16 without a byte-order mark is detected by its first character: JSON
+ * starts with ASCII, so one of the first two bytes is 0.
+ */
 async function* inUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const { first, all } = await peeked(source, 2);
   const [one, other] = first;
@@ -55,20 +59,21 @@ async function* inUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 function decoded(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
   try {
     if (bytes.length <= SLICE_BYTES) return decoder.decode(bytes, { stream });
-    // Node refuses more bytes at once than a string has characters, even if the characters would fit.
+    // Decode in slices: Node rejects more bytes than the maximum string length, even if the result would
+    // fit.
     const head = decoder.decode(bytes.subarray(0, SLICE_BYTES), { stream: true });
     return head + decoded(decoder, bytes.subarray(SLICE_BYTES), stream);
   } catch (error) {
     if (error instanceof LineError) throw error;
     if (error instanceof RangeError) throw new LineError('the line is too long for a string');
     const encoding = decoder.encoding.toUpperCase();
-    throw new LineError(`this is not text in ${encoding}: save the file as UTF-8`);
+    throw new LineError(`the line is not valid ${encoding}: save the file as UTF-8`);
   }
 }
 
 interface BytesOfLine {
   readonly bytes: Uint8Array;
-  /** A line feed follows. */
+  /** Whether the line ends with a line feed. */
   readonly isEnded: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Verifies every batch of a store, history included, plays its objects, and reads every element. */
+/** Verifies every batch of a store, including its history, replays its objects, and reads every element. */
 
 import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
@@ -10,7 +10,10 @@ import { withStored } from './stored-log.ts';
 
 const ELEMENTS_PER_REPORT = 1024;
 
-/** What was found, as text. Rejects with ERR_CORRUPT, which names the place; otherwise as withStored. */
+/**
+ * Resolves to a text report. Rejects with ERR_CORRUPT, naming the location of the damage, or like
+ * withStored.
+ */
 export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
   const options = { report, verifiesAll: true };
   return withStored(directory, (at, _tango, store) => verifyObjects(at, store, report), options);
@@ -43,12 +46,14 @@ async function verifyObjects(
   ];
   if (unplayed > 0) {
     const own = count(unplayed, 'object');
-    found.push(`${own} of the application's own classes: read, but not played`);
+    found.push(`${own} with a custom class: read, but not replayed`);
   }
   if (cutBytes > 0) {
     const where = `offset=${store.placeOf(end) ?? 0}, ${count(cutBytes, 'byte')}`;
-    found.push(`the last change is not whole, and left out: ${where}`);
-    found.push('that is usual after a crash; after close(), the end of the file is damaged');
+    found.push(`the last change is incomplete and was ignored: ${where}`);
+    found.push(
+      'this is normal after a crash; after close(), it means that the end of the file is damaged',
+    );
   }
   return found.join('\n');
 }

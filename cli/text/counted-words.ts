@@ -1,4 +1,4 @@
-/** Numbers in sentences: `1 object`, `1,204 objects`. */
+/** Formats counts for messages: `1 object`, `1,204 objects`. */
 
 export function grouped(value: number): string {
   return value.toLocaleString('en-US');

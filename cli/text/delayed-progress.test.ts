@@ -1,4 +1,4 @@
-/** When the progress of a long task is shown, and how. */
+/** Tests when and how the progress of a long task is shown. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DelayedProgress } from './delayed-progress.ts';
@@ -19,14 +19,14 @@ delayed('a task that takes less than a second shows nothing', () => {
   for (const isTTY of [false, true]) assert.equal(writtenAt([0, 500, 999], isTTY), []);
 });
 
-delayed('without a terminal there is a line every five seconds', () => {
+delayed('prints a line every five seconds if the output is not a terminal', () => {
   assert.equal(writtenAt([1000, 2000, 5999, 6000], false), [
     'progress: at 1000 (1 s)\n',
     'progress: at 6000 (6 s)\n',
   ]);
 });
 
-delayed('a terminal has one line, which is updated and finally erased', () => {
+delayed('updates one line on a terminal, and erases it at the end', () => {
   assert.equal(writtenAt([1000, 1050, 1100], true), [
     '\r\x1b[2Kprogress: at 1000 (1 s)',
     '\r\x1b[2Kprogress: at 1100 (1 s)',
@@ -34,7 +34,7 @@ delayed('a terminal has one line, which is updated and finally erased', () => {
   ]);
 });
 
-delayed('a task that reports nothing is shown by the timer', async () => {
+delayed('the timer shows progress even if the task never reports', async () => {
   const { promise, resolve } = withResolver();
   const times = [0];
   const options = { stream: { write: resolve }, now: () => times.pop() ?? 3000 };

@@ -1,4 +1,4 @@
-/** Progress of a task that is usually short: nothing is shown during its first second. */
+/** Progress output for tasks that are usually short. Nothing is shown during the first second. */
 import { type ProgressStream, showLine } from '../run/progress.ts';
 
 const DELAY_MS = 1000;
@@ -9,13 +9,13 @@ const PLAIN_INTERVAL_MS = 5000;
 export type ReportProgress = (describe: () => string) => void;
 
 export interface ProgressOptions {
-  /** Default: standard error. */
+  /** Defaults to standard error. */
   readonly stream?: ProgressStream;
   /** The clock, in milliseconds. */
   readonly now?: () => number;
 }
 
-/** One line that is updated on a terminal, otherwise a line every few seconds. */
+/** Updates one line in place on a terminal, and otherwise prints a line every few seconds. */
 export class DelayedProgress implements Disposable {
   readonly #stream: ProgressStream;
   readonly #now: () => number;
@@ -40,7 +40,7 @@ export class DelayedProgress implements Disposable {
     this.#showIfDue();
   };
 
-  /** Erases the line on a terminal. Nothing more is shown. */
+  /** Stops the output, and erases the line on a terminal. */
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
     this.#nextMs = Number.POSITIVE_INFINITY;
@@ -58,7 +58,7 @@ export class DelayedProgress implements Disposable {
   }
 }
 
-/** Runs `task` with a progress line on standard error, which ends before the result is returned. */
+/** Runs `task` with a progress line on standard error. The progress stops before the result is returned. */
 export async function withProgress<T>(
   text: string,
   task: (report: ReportProgress) => Promise<T>,

@@ -1,9 +1,9 @@
-/** The machine a figure was measured on: without it the figure says nothing. */
+/** Describes the machine on which a result was measured. */
 import { availableParallelism, cpus, release, totalmem, type } from 'node:os';
 
 export interface Machine {
   readonly processor: string;
-  /** Threads that run at once. */
+  /** The number of threads that can run in parallel. */
   readonly cores: number;
   readonly memoryGib: number;
   readonly system: string;
@@ -25,7 +25,7 @@ export function readMachine(now: Date = new Date()): Machine {
   };
 }
 
-/** One line, as a header of results. */
+/** Formats the machine as a one-line header for results. */
 export function describeMachine(machine: Machine): string {
   const { processor, cores, memoryGib, system, node, date } = machine;
   return `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}, ${date}`;

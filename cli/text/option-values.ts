@@ -1,6 +1,6 @@
-/** Parsers for command line options, whose errors say in a sentence what is wrong and what is allowed. */
+/** Parsers for command-line options. Their errors state the allowed values and the given value. */
 
-/** Wrong usage: exit code 2. The message is one sentence. */
+/** A usage error, which results in exit code 2. The message is one sentence. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
@@ -10,7 +10,7 @@ export interface Bounds {
   readonly max: number;
 }
 
-/** A parser for commander: whole numbers from `min` to `max`. */
+/** Returns a commander parser for integers from `min` to `max`. */
 export function integerOption(name: string, { min, max }: Bounds): (text: string) => number {
   return (text) => {
     const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;
@@ -19,7 +19,7 @@ export function integerOption(name: string, { min, max }: Bounds): (text: string
   };
 }
 
-/** Numbers with decimals from `min` to `max`. */
+/** Returns a parser for decimal numbers from `min` to `max`. */
 export function numberOption(name: string, { min, max }: Bounds): (text: string) => number {
   return (text) => {
     const value = /^[+-]?\d*\.?\d+$/.test(text) ? Number(text) : Number.NaN;
@@ -28,7 +28,7 @@ export function numberOption(name: string, { min, max }: Bounds): (text: string)
   };
 }
 
-/** One of `words`. */
+/** Returns a parser that accepts one of `words`. */
 export function wordOption<W extends string>(
   name: string,
   words: readonly W[],
@@ -42,7 +42,7 @@ export function wordOption<W extends string>(
 
 const UNITS = ['', 'KiB', 'MiB', 'GiB'];
 
-/** Bytes, such as 65536, 64KiB, 256MiB or 1GiB. */
+/** Returns a parser for byte sizes, such as 65536, 64KiB, 256MiB or 1GiB. */
 export function bytesOption(name: string, { min, max }: Bounds): (text: string) => number {
   return (text) => {
     const [, digits, unit = 'b'] = /^(\d+) ?(?:b|([kmg])(?:ib)?)?$/i.exec(text) ?? [];
@@ -53,13 +53,13 @@ export function bytesOption(name: string, { min, max }: Bounds): (text: string) 
   };
 }
 
-/** In the largest unit that gives a whole number: 64KiB. */
+/** Formats a size in the largest unit that divides it evenly, such as 64KiB. */
 export function showBytes(bytes: number): string {
   const power = [3, 2, 1].find((one) => bytes > 0 && bytes % 1024 ** one === 0) ?? 0;
   return `${bytes / 1024 ** power}${UNITS[power]}`;
 }
 
-/** `entryBytes` is `--entry-bytes`. */
+/** Converts an option name to its flag: `entryBytes` becomes `--entry-bytes`. */
 export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }

@@ -1,5 +1,5 @@
 /**
- * Figures as text for people: 2.31 M/s rather than 2310482.6, in columns that line up.
+ * Formats numbers for people (2.31 M/s rather than 2310482.6) and aligns them in tables:
  *
  *     name                 value       limit   ratio   parameters
  *     mailbox           2.31 M/s    9.80 M/s    24 %   batch=16
@@ -17,7 +17,7 @@ const COUNTS = [
   ['K', 1e3],
 ] as const;
 
-/** A value with its unit. Times are in `ns`; a rate's unit ends in `/s`, as `records/s`. */
+/** Formats a value with its unit. Use `ns` for times, and a unit that ends in `/s` for rates. */
 export function humanise(value: number, unit: string): string {
   if (!Number.isFinite(value)) return '-';
   if (unit === 'ns') return scale(value, TIMES, 'ns', '');
@@ -30,22 +30,25 @@ type Scale = readonly (readonly [prefix: string, size: number])[];
 
 function scale(value: number, sizes: Scale, smallest: string, suffix: string): string {
   for (const [prefix, size] of sizes) {
-    // Just below the next size three digits would already show 1000.
+    // Use the larger prefix for values that would round to 1000.
     if (Math.abs(value) >= size * 0.9995) return `${threeDigits(value / size)} ${prefix}${suffix}`;
   }
   const unit = smallest + suffix;
   return unit === '' ? threeDigits(value) : `${threeDigits(value)} ${unit}`;
 }
 
-/** Three significant digits, and whole numbers as they are. */
+/** Formats a number with three significant digits. Integers are not rounded. */
 function threeDigits(value: number): string {
   if (Number.isInteger(value)) return String(value);
-  // Rounded first: 0.999999 has the digits of 1.00.
+  // Round first, so that 0.999999 is formatted as 1.00.
   const magnitude = Math.floor(Math.log10(Math.abs(Number(value.toPrecision(3)))));
   return value.toFixed(Math.min(Math.max(2 - magnitude, 0), 3));
 }
 
-/** Columns that begin with a number are aligned right, others left. Lines end without spaces. */
+/**
+ * Formats a table. Numeric columns are right-aligned, and other columns left-aligned. Lines have no
+ * trailing spaces.
+ */
 export function textTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
   const isNumeric = heads.map((_head, column) => {
     const filled = rows.map((row) => row[column] ?? '').filter((cell) => cell !== '');

@@ -1,4 +1,4 @@
-/** The figures of a dashboard as they come, an event a second. */
+/** Reads a dashboard's statistics from its event stream, which sends one event per second. */
 import { get, type IncomingMessage } from 'node:http';
 import { show } from '../../common/arguments.ts';
 import { FIGURES_FORMAT, type LogFigures } from '../../runtime/dashboard/log-figures.ts';
@@ -9,23 +9,23 @@ const EVENT_CHARACTERS_MAX = 1024 * 1024;
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
 
 /**
- * The address of the figures, from that of the page or from their own; `http://` may be left out. Throws
- * UsageError if it is not on this machine.
+ * Returns the URL of the statistics stream, given that URL or the dashboard's URL. `http://` is optional.
+ * Throws UsageError if the host is not a loopback address.
  */
 export function figuresAddress(text: string): URL {
   const full = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
   const url = URL.canParse(full) ? new URL(full) : undefined;
   const isPath = url?.pathname === '/' || url?.pathname === '/figures';
   if (url?.protocol !== 'http:' || !isPath) {
-    throw new UsageError(`top needs the address that tango.dashboard() gives: ${show(text)}`);
+    throw new UsageError(`top needs the URL returned by tango.dashboard(): ${show(text)}`);
   }
   if (!LOOPBACK.test(url.hostname)) {
-    throw new UsageError(`top looks at logs on this machine alone: ${show(url.hostname)}`);
+    throw new UsageError(`top connects only to this machine: ${show(url.hostname)}`);
   }
   return new URL('/figures', url);
 }
 
-/** Ends with the dashboard. Throws if there is no dashboard. */
+/** Yields the statistics until the dashboard closes. Throws if no dashboard is listening at the URL. */
 export async function* figuresFrom(url: URL, signal: AbortSignal): AsyncGenerator<LogFigures> {
   const response = await answerOf(url, signal);
   let text = '';
@@ -38,7 +38,7 @@ export async function* figuresFrom(url: URL, signal: AbortSignal): AsyncGenerato
       for (const event of events) yield parse(event, url);
     }
   } catch (error) {
-    // The dashboard ended in the middle of an event, or the command was interrupted.
+    // Ignore the error if the dashboard closed in the middle of an event, or the command was interrupted.
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET' && !signal.aborted) throw error;
   }
 }
@@ -57,7 +57,8 @@ async function answerOf(url: URL, signal: AbortSignal): Promise<IncomingMessage>
   const isStream = response.headers['content-type'] === 'text/event-stream';
   if (response.statusCode === 200 && isStream) return response;
   response.destroy();
-  if (response.statusCode === 503) throw new Error(`too many look at ${url.origin} already`);
+  if (response.statusCode === 503)
+    throw new Error(`the dashboard at ${url.origin} has too many viewers`);
   throw notOurs(url);
 }
 
@@ -73,5 +74,5 @@ function parse(event: string, url: URL): LogFigures {
 }
 
 function notOurs(url: URL): Error {
-  return new Error(`at ${url.origin} there is no dashboard of this version of tangolog`);
+  return new Error(`the server at ${url.origin} is not a dashboard of this tangolog version`);
 }

@@ -1,4 +1,4 @@
-/** The figures of a dashboard as lines of text, 80 columns wide. */
+/** Renders a dashboard's statistics as lines of text, 80 columns wide. */
 import { describeTenants } from '../../runtime/dashboard/log-changes.ts';
 import type { LogFigures, ThreadFigures } from '../../runtime/dashboard/log-figures.ts';
 import { unitUsage } from '../../runtime/dashboard/log-size.ts';
@@ -19,7 +19,10 @@ export const WIDTH = 80;
 const CURVE = 40;
 const LEVELS = '▁▂▃▄▅▆▇█';
 
-/** The first that is found in a part of the log stands for it: what is rare must not be lost. */
+/**
+ * The symbol for each position state, rarest first. A column shows the first state that occurs in its
+ * range, so that rare states stay visible.
+ */
 const SIGNS: readonly (readonly [Place, string])[] = [
   ['lost', '!'],
   ['open', 'o'],
@@ -28,9 +31,9 @@ const SIGNS: readonly (readonly [Place, string])[] = [
   ['entry', '█'],
 ];
 
-/** That stay in sight however small the terminal is; the others come last. */
+/** How many events are shown at the top, where even a small terminal displays them. Older events go last. */
 const CHANGES_FIRST = 3;
-/** As many as a line has room for. */
+/** How many counters fit on one line. */
 const COUNTS_SHOWN = 4;
 
 export function screen(figures: LogFigures): string[] {
@@ -49,7 +52,7 @@ export function screen(figures: LogFigures): string[] {
     '',
     ...chainLines(figures),
     '',
-    threadColumns('thread', 'serves', 'appends/s', 'reads/s', 'messages/s'),
+    threadColumns('thread', 'roles', 'appends/s', 'reads/s', 'messages/s'),
     ...threads.map(threadLine),
     ...(moreThreads === 0 ? [] : [`and ${whole(moreThreads)} more`]),
     ...(earlier.length === 0 ? [] : ['', ...earlier]),
@@ -57,7 +60,10 @@ export function screen(figures: LogFigures): string[] {
   return lines.map(printable);
 }
 
-/** What another process sends must not control the terminal. */
+/**
+ * Replaces control characters, so that data from another process cannot control the terminal, and truncates
+ * the line.
+ */
 function printable(line: string): string {
   return line.replace(/\p{C}/gu, '?').slice(0, WIDTH).trimEnd();
 }
@@ -83,7 +89,7 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
     SIGNS.find(([place]) => isThere(place))?.[1] ?? ' ';
   const columns = Math.min(WIDTH, cells.length);
   const partAt = (column: number): number => Math.floor((column * cells.length) / columns);
-  // A column may stand for two parts.
+  // A column may cover two cells.
   const signs = Array.from({ length: columns }, (_, column) => {
     const parts = cells.slice(partAt(column), partAt(column + 1));
     return signOf((place) => parts.some((cell) => cell[place] !== undefined));
@@ -92,7 +98,7 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
   return [
     `${ends[0]}${' '.repeat(Math.max(1, WIDTH - ends[0].length - ends[1].length))}${ends[1]}`,
     signs.join(''),
-    'the last, one by one: █ entry   x junk   o not written yet   . trimmed   ! lost',
+    'last positions: █ entry   x junk   o unwritten   . trimmed   ! lost',
     last
       .slice(-WIDTH)
       .map((there) => signOf((place) => place === there))
@@ -123,7 +129,7 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: LogFigur
 
 function threadLine(figures: ThreadFigures): string {
   const { thread, isAlive, rates } = figures;
-  const who = `${isAlive ? '' : 'ended: '}${describeTenants(figures)}`;
+  const who = `${isAlive ? '' : 'exited: '}${describeTenants(figures)}`;
   const cells = [rates?.appends, rates?.reads, rates?.received];
   return threadColumns(String(thread), who, ...cells.map((value) => (value ? short(value) : '')));
 }

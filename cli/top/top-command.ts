@@ -1,4 +1,4 @@
-/** `tangolog top URL`: what the dashboard of a running log shows, in a terminal. */
+/** `tangolog top URL`: shows the dashboard of a running log in a terminal. */
 import { Command } from 'commander';
 import type { LogFigures } from '../../runtime/dashboard/log-figures.ts';
 import { interruptible, SIGNALS } from '../interrupts.ts';
@@ -6,30 +6,39 @@ import type { ProgressStream } from '../run/progress.ts';
 import { figuresAddress, figuresFrom } from './figures-stream.ts';
 import { screen, WIDTH } from './screen.ts';
 
-/** A screen of its own, without a cursor: what was there before comes back. */
+/** Switches to the alternate screen and hides the cursor. LEAVE restores both. */
 const ENTER = '\x1b[?1049h\x1b[?25l';
 const LEAVE = '\x1b[?25h\x1b[?1049l';
 const HOME = '\x1b[H';
 const END_OF_LINE = '\x1b[K';
 const END_OF_SCREEN = '\x1b[J';
 const ROWS_USUAL = 24;
-/** Figures come once a second. A connection to a thread that blocks stays open: only the silence tells. */
+/**
+ * Statistics arrive once per second. A blocked server thread keeps its connection open, so only a timeout
+ * can detect it.
+ */
 const SILENCE_MS_MAX = 3000;
 const SILENT = 'no answer: the thread that serves the dashboard is busy';
 
-/** Where it is shown: standard output, or what a test has instead. */
+/** The output: standard output, or a test double. */
 export type Terminal = ProgressStream & { readonly rows?: number };
 
 export function topCommand(): Command {
   return new Command('top')
     .summary('watch a running log in the terminal')
-    .description('shows the log of tango.dashboard(), once a second, until interrupted')
-    .argument('<url>', 'address that tango.dashboard() gives, as http://127.0.0.1:4321/')
-    .addHelpText('after', '\nWhere standard output is no terminal, it shows one second and ends.')
+    .description('shows the statistics of tango.dashboard() once per second, until interrupted')
+    .argument('<url>', 'URL returned by tango.dashboard(), such as http://127.0.0.1:4321/')
+    .addHelpText(
+      'after',
+      '\nIf standard output is not a terminal, the command prints once and exits.',
+    )
     .action((url: string) => top(url, process.stdout));
 }
 
-/** Resolves once the dashboard has ended, or with an interrupt; after one look where there is no terminal. */
+/**
+ * Redraws the terminal until the dashboard closes or a signal arrives. If the output is not a terminal,
+ * prints once and resolves.
+ */
 export async function top(
   address: string,
   terminal: Terminal,
@@ -41,7 +50,7 @@ export async function top(
       const figures = figuresFrom(url, stop);
       if (terminal.isTTY) await redraw(figures, terminal, silenceMsMax);
       else if (await printOnce(figures, terminal)) return;
-      if (!stop.aborted) terminal.write('the dashboard has ended\n');
+      if (!stop.aborted) terminal.write('the dashboard has closed\n');
     } catch (error) {
       if (!stop.aborted) throw error;
     }
@@ -59,9 +68,9 @@ async function redraw(
     for await (const now of figures) {
       if (!hasEntered) terminal.write(ENTER);
       hasEntered = true;
-      // The last row stays free: a line that ends there would move the others.
+      // Leave the last row empty: a newline there would scroll the screen.
       const lines = screen(now).slice(0, (terminal.rows ?? ROWS_USUAL) - 1);
-      // One that is longer than the terminal is wide would take two.
+      // Truncate lines, because a longer line would wrap onto a second row.
       const width = terminal.columns || WIDTH;
       const text = lines.map((line) => `${line.slice(0, width)}${END_OF_LINE}\n`).join('');
       terminal.write(`${HOME}${text}${END_OF_SCREEN}`);
@@ -75,7 +84,10 @@ async function redraw(
   }
 }
 
-/** False: the dashboard has ended before. Rates take two looks. */
+/**
+ * Prints the first sample that includes rates, which need two samples. Returns false if the dashboard
+ * closes first.
+ */
 async function printOnce(figures: AsyncIterable<LogFigures>, terminal: Terminal): Promise<boolean> {
   for await (const now of figures) {
     if (now.history.length === 0) continue;

@@ -1,4 +1,4 @@
-/** The dashboard in a terminal, with a log of the test. */
+/** Tests `tangolog top` against a local log. */
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
@@ -24,7 +24,7 @@ tops.before(async () => {
 });
 tops.after(() => within(DEADLINE_MS, 'a close', tango.close()));
 
-/** Keeps what was written. */
+/** A fake terminal that records its output. */
 class Screen {
   readonly isTTY: boolean;
   readonly rows: number;
@@ -41,7 +41,7 @@ class Screen {
     this.#onText();
   }
 
-  /** Resolves once it was written. */
+  /** Resolves once the output contains `words`. */
   shows(words: string): Promise<void> {
     const shown = new Promise<void>((resolve) => {
       this.#onText = () => this.text.includes(words) && resolve();
@@ -51,7 +51,7 @@ class Screen {
   }
 }
 
-/** The address of a dashboard that sends these figures once, and then does as it likes. */
+/** Starts a fake dashboard that sends `figures` once, and then passes the response to `go`. */
 async function serving(
   figures: LogFigures,
   go: (response: ServerResponse) => void,
@@ -74,7 +74,7 @@ async function firstFigures(): Promise<LogFigures> {
   throw new Error('there are no figures');
 }
 
-tops('prints one look where there is no terminal', async () => {
+tops('prints once if the output is not a terminal', async () => {
   const page = new Screen(false);
   await within(DEADLINE_MS, 'a look', top(url, page));
   assert.match(page.text, /^tangolog: serving, epoch 1, tail 5, 0 streams\n/);
@@ -83,7 +83,7 @@ tops('prints one look where there is no terminal', async () => {
   assert.not.ok(page.text.includes('\x1b'));
 });
 
-tops('gives the terminal back after an interrupt', async () => {
+tops('restores the terminal after an interrupt', async () => {
   const terminal = new Screen(true);
   const ended = top(url, terminal);
   await terminal.shows('tail');
@@ -95,18 +95,18 @@ tops('gives the terminal back after an interrupt', async () => {
   assert.is(process.listenerCount('SIGINT'), 0);
 });
 
-tops('says that the dashboard has ended, whether the log goes on or not', async () => {
+tops('reports that the dashboard has closed while the log stays open', async () => {
   const dashboard = await tango.dashboard();
   const terminal = new Screen(true);
   const ended = top(dashboard.url, terminal);
   await terminal.shows('tail');
   await dashboard.close();
   await within(DEADLINE_MS, 'the end', ended);
-  assert.ok(terminal.text.endsWith('the dashboard has ended\n'));
+  assert.ok(terminal.text.endsWith('the dashboard has closed\n'));
 });
 
-tops('shows what has changed, and a thread, on the smallest usual terminal', async () => {
-  const changes = ['epoch 2: a new sequencer', 'thread 0 has ended'];
+tops('shows recent events and a thread on a 24-row terminal', async () => {
+  const changes = ['epoch 2: a new sequencer', 'thread 0 exited'];
   const figures: LogFigures = {
     ...(await firstFigures()),
     changes: changes.map((what) => ({ secondsAgo: 1, what })),
@@ -118,7 +118,7 @@ tops('shows what has changed, and a thread, on the smallest usual terminal', asy
   for (const what of [...changes, 'owner']) assert.ok(terminal.text.includes(what), what);
 });
 
-tops('says so when a thread that blocks sends nothing more', async () => {
+tops('warns when a blocked thread stops sending', async () => {
   const { address, server } = await serving(await firstFigures(), () => {});
   const terminal = new Screen(true);
   const ended = top(address, terminal, 1);
@@ -129,7 +129,7 @@ tops('says so when a thread that blocks sends nothing more', async () => {
   server.closeAllConnections();
 });
 
-tops('fits 80 columns, and lets no other process control the terminal', async () => {
+tops('fits in 80 columns, and replaces control characters from the server', async () => {
   const figures = await firstFigures();
   const threads = [{ ...figures.threads[0], roles: [`\x1b[2J${'attached, '.repeat(20)}`] }];
   const lines = screen({ ...figures, threads, tail: 2 ** 52 });
@@ -140,7 +140,7 @@ tops('fits 80 columns, and lets no other process control the terminal', async ()
   assert.ok(lines.some((line) => line.includes('?[2J')));
 });
 
-tops('takes addresses of dashboards on this machine alone', () => {
+tops('accepts only dashboard URLs on this machine', () => {
   const expected = 'http://127.0.0.1:81/figures';
   for (const text of ['http://127.0.0.1:81/', '127.0.0.1:81', 'http://127.0.0.1:81/figures']) {
     assert.is(figuresAddress(text).href, expected);
@@ -153,14 +153,14 @@ tops('takes addresses of dashboards on this machine alone', () => {
   }
 });
 
-tops('says so when something else answers', async () => {
+tops('fails if the server is not a dashboard, or is not running', async () => {
   const server = createServer((_request, response) => response.end('hello'));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
   const error = await top(`127.0.0.1:${port}`, new Screen(true)).catch((thrown) => thrown);
   server.close();
   server.closeAllConnections();
-  assert.match(error.message, /there is no dashboard of this version/);
+  assert.match(error.message, /is not a dashboard of this tangolog version/);
   const refused = await top(`127.0.0.1:${port}`, new Screen(true)).catch((thrown) => thrown);
   assert.match(refused.message, /^no dashboard answers at .*ECONNREFUSED/);
 });

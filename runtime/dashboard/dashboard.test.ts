@@ -1,4 +1,4 @@
-/** The server of the dashboard, on a log of the test: what it shows, whom it answers, how it ends. */
+/** Tests the dashboard server on a local log: its contents, its access rules and its shutdown. */
 import { createHash } from 'node:crypto';
 import { get, type IncomingMessage, request } from 'node:http';
 import { suite } from 'uvu';
@@ -44,7 +44,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   return text;
 }
 
-/** The first event of a stream, which goes on. */
+/** Returns the first event of an endless stream. */
 async function firstEvent(path: string): Promise<unknown> {
   const response = await ask({ path });
   assert.is(response.headers['content-type'], 'text/event-stream');
@@ -65,14 +65,14 @@ async function failed(options: unknown): Promise<TangoError> {
   return error as TangoError;
 }
 
-dashboards('has the time of one append in 64', async () => {
+dashboards('times one append in 64', async () => {
   for (let i = 0; i < 2 * 64; i++) await tango.log.append(new Uint8Array(8));
   const { totals } = (await firstEvent('/figures')) as LogFigures;
   assert.is(totals.timedAppends, 2);
   assert.ok(totals.timedAppendNs > 0);
 });
 
-dashboards('shows what is in the log', async () => {
+dashboards('shows the contents of the log', async () => {
   for (let i = 0; i < 10; i++) await tango.log.append(new Uint8Array(8));
   const figures = (await firstEvent('/figures')) as LogFigures;
   assert.is(figures.tail, 10);
@@ -85,7 +85,7 @@ dashboards('shows what is in the log', async () => {
   assert.match(panels.state, /epoch 1 · tail 10/);
 });
 
-dashboards('lets its page do nothing but what it brings along', async () => {
+dashboards('its content security policy allows only its own script and style', async () => {
   const response = await ask({});
   const policy = String(response.headers['content-security-policy']);
   assert.match(policy, /^default-src 'none';/);
@@ -106,19 +106,19 @@ const REFUSED: Readonly<Record<string, readonly [Asked, status: number]>> = {
   'a path with a query': [{ path: '/?a' }, 404],
   'another method': [{ method: 'POST' }, 405],
   'another host': [{ host: 'example.com' }, 403],
-  'a host that only begins as an address does': [{ host: '127.0.0.1.example.com' }, 403],
-  'a host that only ends as one of this machine does': [{ host: 'example-localhost' }, 403],
+  'a host that merely starts with a loopback address': [{ host: '127.0.0.1.example.com' }, 403],
+  'a host that merely ends with localhost': [{ host: 'example-localhost' }, 403],
 };
 
 for (const [what, [asked, status]] of Object.entries(REFUSED)) {
-  dashboards(`refuses ${what}`, async () => {
+  dashboards(`rejects ${what}`, async () => {
     const response = await ask(asked);
     assert.is(response.statusCode, status);
     assert.is((await textOf(response)).split('\n').length, 2);
   });
 }
 
-dashboards('answers to every name of this machine', async () => {
+dashboards('accepts every loopback host name', async () => {
   for (const host of ['localhost', 'localhost:1', '127.0.0.1:8080', '[::1]:80', 'a.localhost']) {
     const response = await ask({ host });
     assert.is(response.statusCode, 200, host);
@@ -126,16 +126,16 @@ dashboards('answers to every name of this machine', async () => {
   }
 });
 
-dashboards('refuses a port that is taken, and wrong options', async () => {
+dashboards('rejects a port that is in use, and invalid options', async () => {
   const taken = await failed({ port: Number(new URL(dashboard.url).port) });
   assert.is(taken.code, 'ERR_INVALID_ARGUMENT');
-  assert.match(taken.message, /^port must be one that is free.*EADDRINUSE/);
+  assert.match(taken.message, /^the port is in use or not permitted.*EADDRINUSE/);
   for (const options of [{ port: 65_536 }, { port: '80' }, { host: '0.0.0.0' }, null]) {
     assert.is((await failed(options)).code, 'ERR_INVALID_ARGUMENT');
   }
 });
 
-dashboards('ends with the log, and what it shows too', async () => {
+dashboards('closes with the log, and ends its event streams', async () => {
   const response = await ask({ path: '/figures' });
   const ended = textOf(response).catch((error: NodeJS.ErrnoException) => error.code);
   await tango.close();
@@ -146,16 +146,16 @@ dashboards('ends with the log, and what it shows too', async () => {
   assert.is((await failed({})).code, 'ERR_CLOSED');
 });
 
-dashboards('ends when the log is closed while it opens', async () => {
+dashboards('rejects if the log is closed during startup', async () => {
   const opening = failed({});
   await tango.close();
   assert.is((await within(DEADLINE_MS, 'a rejection', opening)).code, 'ERR_CLOSED');
 });
 
-dashboards('keeps no process alive, nor does who looks', async () => {
+dashboards('neither the server nor a viewer keeps the process alive', async () => {
   const held = () => process.getActiveResourcesInfo().filter((one) => /TCP/.test(one)).length;
   const response = await ask({ path: '/events' });
-  // The test's own end of the connection.
+  // The only active handle is the test's end of the connection.
   assert.is(held(), 1);
   response.destroy();
 });

@@ -1,17 +1,18 @@
 /**
- * `tango.dashboard()`: serves the page and its data to this machine alone, until the log is closed.
+ * The HTTP server behind `tango.dashboard()`. It serves only this machine, until the log is closed.
  *
  *   GET /          the page
- *   GET /events    its panels, an event a second
- *   GET /figures   the figures as JSON, an event a second
+ *   GET /events    the page's panels, one event per second
+ *   GET /figures   the statistics as JSON, one event per second
  *
- * Every user of the machine can reach the port. So keys, values and errors of jobs are only below /SECRET/,
- * which has the same three, and
+ * Every user of the machine can reach the port, so keys, values and job errors are served only under
+ * /SECRET/. That prefix has the same three routes, and one more:
  *
  *   GET /SECRET/entries?map=NAME   the entries of a map
  *
- * A page of any other site may send requests here as well, and may give this address a name of its own. So a
- * request for another host is refused, and no other origin may read an answer.
+ * Any web site can also send requests here, and can point its own host name at this address (DNS
+ * rebinding). The server therefore rejects requests for other hosts, and lets no other origin read a
+ * response.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
@@ -26,12 +27,12 @@ import { type FiguresSource, type LogFigures, Viewers } from './log-figures.ts';
 import { PAGE_POLICY, page, stillPage } from './page.ts';
 import { type ObjectPanels, panels } from './panels.ts';
 
-/** No other machine can reach it. */
+/** The loopback address, which no other machine can reach. */
 const ADDRESS = '127.0.0.1';
 const PORT_MAX = 65_535;
 const VIEWERS_MAX = 16;
 const SECRET_BYTES = 16;
-/** How long a page waits for its objects; after that they follow with its events. */
+/** How long a page request waits for the object panels. After that, they arrive with the page's events. */
 const LOOK_MS_MAX = 1000;
 const ENTRIES = '/entries?';
 const HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
@@ -44,30 +45,47 @@ const HEADERS = {
 };
 
 export interface DashboardOptions {
-  /** Of 127.0.0.1, 0 … 65,535; default 0: a free one. */
+  /**
+   * The port to listen on at 127.0.0.1, from 0 to 65,535. With 0, the system picks a free port.
+   * @default `0`
+   */
   readonly port?: number | undefined;
 }
 
 export interface Dashboard extends AsyncDisposable {
-  /** For a browser on this machine, and for `tangolog top`. */
+  /** The dashboard's address, for a browser on this machine or for `tangolog top`. */
   readonly url: string;
-  /** As `url`, and also shows the entries of maps and single jobs. Has a secret in it: do not log it. */
+  /**
+   * The address of the same dashboard with data: map entries and individual jobs. It contains a secret, so
+   * do not log it.
+   */
   readonly dataUrl: string;
-  /** Frees the port, and ends what is being shown. Happens by itself when this thread closes the log. */
+  /**
+   * Stops the server, disconnects all viewers and frees the port. This also happens when the thread closes
+   * the log.
+   */
   close(): Promise<void>;
 }
 
-/** What is shown of objects, whose classes are not known here. */
+/**
+ * Renders the object panels. It is implemented in tango-objects/, because the runtime does not know the
+ * object classes.
+ */
 export interface ObjectPages {
-  /** Reads them again. Never rejects. */
+  /** Reads the objects again. Never rejects. */
   look(): Promise<void>;
-  /** As of the last look. */
+  /** Renders the panels from the most recent read. */
   panels(showsData: boolean): ObjectPanels;
-  /** Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
+  /** Renders a page of a map's entries. Rejects with ERR_INVALID_ARGUMENT if there is no such page. */
   entries(query: URLSearchParams): Promise<Html>;
 }
 
-/** `left` is raised when the thread leaves the log, and `closed` then makes the error. */
+/**
+ * Starts a dashboard server.
+ *
+ * @param left Aborted when this thread detaches from the log.
+ * @param closed Creates the error to throw if the thread detaches during startup.
+ */
 export async function openDashboard(
   source: Omit<FiguresSource, 'clock'>,
   options: DashboardOptions,
@@ -79,10 +97,10 @@ export async function openDashboard(
   const port = checkInteger('port', options.port ?? 0, 0, PORT_MAX);
   const secret = randomBytes(SECRET_BYTES).toString('hex');
   const server = dashboardServer(new Viewers({ ...source, clock: performance }), objects, secret);
-  // A listener shared by the processes of a cluster would not be in this one.
+  // Without `exclusive`, a node:cluster worker would share a listener with other processes.
   server.listen({ host: ADDRESS, port, exclusive: true });
   await once(server, 'listening').catch((cause: Error) => {
-    const text = `port must be one that is free, and that this process may use: port=${port}`;
+    const text = `the port is in use or not permitted: port=${port}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}`, { cause });
   });
   server.unref();
@@ -102,7 +120,7 @@ export async function openDashboard(
   left.addEventListener('abort', close);
   const url = `http://${ADDRESS}:${(server.address() as AddressInfo).port}/`;
   const dashboard = { url, dataUrl: `${url}${secret}/`, close, [Symbol.asyncDispose]: close };
-  // A program that logs the whole object does not give the secret away.
+  // A non-enumerable property keeps the secret out of logs that print the whole object.
   return Object.defineProperty(dashboard, 'dataUrl', { enumerable: false });
 }
 
@@ -113,7 +131,7 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
   });
   const [events, dataEvents] = [false, true].map((showsData) =>
     encodedOnce((figures) => {
-      // For the next second: the figures of the log do not wait for the objects.
+      // Refresh the objects for the next event, so that the log's statistics do not wait for them.
       void objects?.look();
       return JSON.stringify(allPanels(figures, showsData));
     }),
@@ -121,9 +139,9 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
   const data = encodedOnce((figures) => JSON.stringify(figures));
   const server = createServer((request, response) => {
     if (!HOST.test(request.headers.host ?? '')) {
-      return refuse(response, 403, 'only localhost and its addresses are answered');
+      return refuse(response, 403, 'only localhost and loopback addresses are allowed');
     }
-    if (request.method !== 'GET') return refuse(response, 405, 'only GET is answered');
+    if (request.method !== 'GET') return refuse(response, 405, 'only GET is allowed');
     const { path, showsData } = routeOf(request.url ?? '', secret);
     if (path === '/events') return stream(viewers, response, showsData ? dataEvents : events);
     if (path === '/figures') return stream(viewers, response, data);
@@ -140,10 +158,11 @@ export function dashboardServer(viewers: Viewers, objects?: ObjectPages, secret?
       const query = new URLSearchParams(path.slice(ENTRIES.length));
       return sendPage(response, async () => stillPage(await objects.entries(query)));
     }
-    refuse(response, 404, 'there is nothing here but /, /events and /figures');
+    refuse(response, 404, 'not found: try /, /events or /figures');
   });
   server.on('connection', (socket) => socket.unref());
-  // Accepting may fail, as when no file descriptor is left: that must not end the program.
+  // Accepting a connection can fail, for example when file descriptors run out. That must not crash the
+  // program.
   server.on('error', () => {});
   return server;
 }
@@ -178,11 +197,12 @@ async function sendPage(response: ServerResponse, make: () => Promise<string>): 
 type Encoder = (figures: LogFigures) => string;
 
 function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): void {
-  if (viewers.count >= VIEWERS_MAX) return refuse(response, 503, `${VIEWERS_MAX} look already`);
+  if (viewers.count >= VIEWERS_MAX)
+    return refuse(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
   response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/event-stream' });
   const leave = viewers.add({
     show(figures) {
-      // A viewer that does not keep up misses a second, and costs no memory.
+      // A slow viewer skips this event instead of buffering it.
       if (!response.writableNeedDrain) response.write(`data: ${encode(figures)}\n\n`);
     },
     end: () => response.end(),
@@ -190,7 +210,7 @@ function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): vo
   response.once('close', leave);
 }
 
-/** Encodes the figures of a second once, for all viewers. */
+/** Caches the encoding of the latest sample, so that it is computed once for all viewers. */
 function encodedOnce(encode: Encoder): Encoder {
   let last: LogFigures | undefined;
   let text = '';

@@ -1,4 +1,4 @@
-/** What is read from the memory of a log, and how it is put. */
+/** Tests how statistics are read from a log's memory, and how they are formatted. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -28,7 +28,7 @@ const SIZES = {
 };
 const ENTRY = 1000;
 
-/** Two chains of two; no thread serves it. */
+/** Returns the memory of a log with two chains of two replicas, and no threads. */
 function emptyLog(): LogMemory {
   const memory = new LogMemory(allocateLog(SIZES, { streamsMax: 16 }));
   memory.layoutStore.propose(FIRST);
@@ -36,7 +36,7 @@ function emptyLog(): LogMemory {
   return memory;
 }
 
-figures('tells entries, junk, trimmed and open positions apart, as readers see them', () => {
+figures('distinguishes entries, junk, trimmed and unwritten positions as readers see them', () => {
   const memory = emptyLog();
   const unitAt = (unit: number) => memory.unit(unit).slots;
   // Positions 0, 2 and 4 are on units 0 and 1, the others on 2 and 3.
@@ -44,14 +44,14 @@ figures('tells entries, junk, trimmed and open positions apart, as readers see t
   for (const unit of [2, 3]) unitAt(unit).tryJunk(0);
   for (const unit of [0, 1]) unitAt(unit).tryWrite(1, ENTRY);
   for (const unit of [0, 1]) unitAt(unit).tryTrim(1);
-  // Its writer has not reached the end of the chain.
+  // This entry's writer has not reached the end of the chain.
   unitAt(2).tryWrite(1, ENTRY);
   const tape = readTape(memory, new ProjectionMap(FIRST), 5);
   assert.equal(tape.last, ['entry', 'junk', 'trimmed', 'open', 'open']);
   assert.equal(tape.cells[1], { junk: 1 });
 });
 
-figures('samples a long log in a fixed number of looks', () => {
+figures('uses a fixed number of samples for a long log', () => {
   const memory = emptyLog();
   const { cells, last } = readTape(memory, new ProjectionMap(FIRST), 1_000_000);
   const looks = cells.flatMap((cell) => Object.values(cell)).reduce((sum, one) => sum + one, 0);
@@ -59,7 +59,7 @@ figures('samples a long log in a fixed number of looks', () => {
   assert.is(last.length, 96);
 });
 
-figures('says what a projection has changed', () => {
+figures('describes the changes between two projections', () => {
   const [{ extents }] = FIRST.ranges;
   const next: Projection = {
     ...FIRST,
@@ -87,7 +87,7 @@ figures('says what a projection has changed', () => {
   assert.is(describeTenants({ roles: [], units: [] }), 'idle');
 });
 
-figures('tells rates by the time between two looks, and which actor thread has ended', () => {
+figures('computes rates between two samples, and reports an actor thread that exited', () => {
   const memory = emptyLog();
   let ms = 0;
   const link = { thread: 2 };
@@ -101,13 +101,13 @@ figures('tells rates by the time between two looks, and which actor thread has e
   assert.is(history[0].positions, 50);
   assert.is(history[0].appendNs, 0, 'none was timed');
   assert.is(threads[0].isAlive, false);
-  assert.match(changes[0].what, /^thread 0 has ended/);
-  // It is told once, whichever thread takes its place.
+  assert.match(changes[0].what, /^thread 0 exited/);
+  // The exit is reported only once, whichever thread replaces it.
   memory.threads.release(thread);
   assert.is(reader.read().changes.length, 1);
 });
 
-figures('knows the thread that speaks to a cluster', () => {
+figures('identifies the gateway thread of a cluster', () => {
   const sizes = { ...SIZES, actorThreads: 3, isClustered: true };
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 16 }));
   memory.layoutStore.propose(FIRST);
@@ -126,7 +126,7 @@ figures('shows an empty log', () => {
   assert.not.match(Object.values(all).join(''), /NaN|undefined|Infinity/);
 });
 
-figures('ends for who looks, and not for the program, when the log cannot be read', async () => {
+figures('disconnects the viewers without crashing if the log cannot be read', async () => {
   const link = { thread: 2 };
   const now = (): number => {
     throw new Error('no clock');
@@ -136,21 +136,21 @@ figures('ends for who looks, and not for the program, when the log cannot be rea
   await within(1000, 'the end', ended);
 });
 
-figures('are served on after connections that could not be taken', () => {
+figures('the server survives errors in accepting connections', () => {
   const link = { thread: 2 };
   const source = { memory: emptyLog(), link, clock: { now: () => 0 } };
   const server = dashboardServer(new Viewers(source));
-  // As node tells each of them; without a listener that ends the process.
+  // Node emits an error for each failed accept. Without a listener, that would crash the process.
   for (let i = 0; i < 2; i++) server.emit('error', new Error('EMFILE'));
 });
 
-figures('puts text into HTML as text', () => {
+figures('escapes text in HTML', () => {
   const name = `<img src=x onerror="alert('1')">&`;
   const safe = '&lt;img src=x onerror=&quot;alert(&#39;1&#39;)&quot;&gt;&amp;';
   assert.is(html`<p title="${name}">${[html`${name}`]}</p>`.text, `<p title="${safe}">${safe}</p>`);
 });
 
-figures('rounds to what can be read at a glance', () => {
+figures('rounds numbers to three significant digits', () => {
   assert.equal([0, 1.234, 999.6, 12_345].map(short), ['0', '1.2', '1 K', '12.3 K']);
   assert.equal([0, 0.4, 999_600, 2e12].map(shortTime), ['–', '0.4 ns', '1 ms', '2,000 s']);
   assert.equal([0, 1500, 33_100_000].map(shortBytes), ['0 B', '1.5 kB', '33.1 MB']);

@@ -1,4 +1,4 @@
-/** HTML from templates: what is put in is text, unless it is HTML already. */
+/** HTML templates. Interpolated values are escaped unless they are already `Html`. */
 
 export class Html {
   readonly text: string;

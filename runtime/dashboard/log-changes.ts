@@ -1,23 +1,26 @@
-/** What has happened to the log, in words: from one projection to the next, and to its threads. */
+/** Describes projection changes and thread roles in words. */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import type { LayoutStore } from '../../actors/layout-store.ts';
 import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 
 export interface Tenants {
-  /** `sequencer`, `housekeeper`, `journal`, `gateway`, `owner`, `attached`. */
+  /** Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. */
   readonly roles: readonly string[];
   readonly units: readonly UnitId[];
 }
 
 export const CHANGES_MAX = 12;
 
-/** The changes that led to `epoch`, since `known`, exclusive: at most the last few, the latest last. */
+/**
+ * Describes the projection changes after epoch `known`, up to `epoch`. Returns at most the last
+ * CHANGES_MAX, oldest first.
+ */
 export function changesSince(store: LayoutStore, known: number, epoch: number): string[] {
   const changes: string[] = [];
   let before = store.read(Math.max(known, epoch - CHANGES_MAX));
   for (let next = (before?.epoch ?? epoch) + 1; next <= epoch; next++) {
     const projection = store.read(next);
-    // An epoch may be skipped, after a proposal that could not be made.
+    // An epoch is skipped if its proposal failed.
     if (projection === undefined) continue;
     if (before !== undefined) changes.push(describeChange(before, projection));
     before = projection;
@@ -38,7 +41,7 @@ export function describeChange(before: Projection, after: Projection): string {
   }
   const [oldFrom, from] = [before, after].map(({ ranges }) => ranges[ranges.length - 1].from);
   if (from > oldFrom) parts.push(`a new range from position ${from.toLocaleString('en')}`);
-  // A unit that holds the older positions, too, joins their chain, and ranges that are alike become one.
+  // A unit that has received the older positions joins their chain, and identical ranges are then merged.
   const isCopied = from === oldFrom && added.length === 0 && copiesIn(after) > copiesIn(before);
   if (from < oldFrom || isCopied) {
     parts.push('older positions copied to a new unit');
@@ -47,7 +50,7 @@ export function describeChange(before: Projection, after: Projection): string {
   return `epoch ${after.epoch}: ${parts.join(', ')}`;
 }
 
-/** What a thread serves: `sequencer, units 0, 1`. */
+/** Describes a thread's roles, such as `sequencer, units 0, 1`. */
 export function describeTenants({ roles, units: served }: Tenants): string {
   return [...roles, ...(served.length > 0 ? [nameUnits(served)] : [])].join(', ') || 'idle';
 }

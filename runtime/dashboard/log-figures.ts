@@ -1,4 +1,4 @@
-/** What the dashboard shows, as plain data: read from shared memory, without a lock or a message. */
+/** Samples the dashboard's statistics from shared memory, without locks or messages. */
 import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { LatestProjection } from '../../actors/layout-store.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
@@ -17,50 +17,50 @@ import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';
 
 const HISTORY_MAX = 60;
-/** A log of many threads does not need a page of their length. */
+/** Caps the thread list, so that the page stays short for a log with many threads. */
 const THREADS_MAX = 64;
 const RANGES_MAX = 8;
 const NEW_MS = 10_000;
 
-/** Per second, since the look before. `positions`: granted. */
+/** Rates per second since the previous sample. `positions` counts the positions granted. */
 export type Rates = Readonly<Record<ThreadCounter | 'positions' | 'trimmed', number>> & {
-  /** Mean time of an append, from the call until every replica has it; 0: none was timed. */
+  /** The mean time from an append call until every replica has the entry, or 0 if no append was timed. */
   readonly appendNs: number;
 };
 
 export interface ThreadFigures extends Tenants {
   readonly thread: ThreadIndex;
-  /** Grows with each thread that begins: another number is another thread. */
+  /** Increases with each new thread, so a different value means that the thread was replaced. */
   readonly incarnation: number;
   readonly isAlive: boolean;
-  /** Whether it serves the dashboard. */
+  /** Whether this thread serves the dashboard. */
   readonly isThis: boolean;
   readonly rates: Readonly<Record<'appends' | 'reads' | 'received', number>> | undefined;
 }
 
 interface LogChange {
-  /** Undefined: before the first viewer. */
+  /** Undefined if the change happened before the first viewer connected. */
   readonly secondsAgo: number | undefined;
   readonly what: string;
 }
 
-/** Of the figures as JSON: a reader may be of another version. */
+/** The version of the JSON statistics. A client such as `tangolog top` may be from another release. */
 export const FIGURES_FORMAT = 2;
 
 export interface LogFigures {
   readonly format: typeof FIGURES_FORMAT;
   readonly tail: number;
   readonly decidedMark: number;
-  /** Everything below it is on the disk; undefined: the log is in memory alone. */
+  /** All positions below this mark are durable. Undefined if the log is not on disk. */
   readonly durableMark: number | undefined;
-  /** Missing in the figures of earlier versions. */
+  /** Absent in the statistics sent by earlier versions. */
   readonly size?: LogSize;
   readonly tape: Tape;
   readonly epoch: number;
-  /** A seal that no projection has followed yet, or a sequencer that is not built yet. */
+  /** True if an epoch is sealed without a following projection, or the new sequencer is not built yet. */
   readonly isReconfiguring: boolean;
   readonly streams: number;
-  /** The latest ones; the last is written. */
+  /** The most recent ranges. New entries go to the last range. */
   readonly ranges: readonly Range[];
   readonly earlierRanges: number;
   readonly units: readonly UnitStats[];
@@ -69,7 +69,7 @@ export interface LogFigures {
   readonly threads: readonly ThreadFigures[];
   readonly moreThreads: number;
   readonly totals: Readonly<Record<ThreadCounter, number>>;
-  /** The latest last; none at the first look. */
+  /** The rates of recent samples, oldest first. Empty in the first sample. */
   readonly history: readonly Rates[];
   readonly changes: readonly LogChange[];
 }
@@ -94,7 +94,7 @@ export class FiguresReader {
   readonly #projection: LatestProjection;
   readonly #history: Rates[] = [];
   readonly #changes: { readonly ms: number | undefined; readonly what: string }[];
-  /** When each unit was seen first; those from before the first viewer are not new. */
+  /** When each unit was first seen. Units that predate the first viewer never count as new. */
   readonly #seenMs = new Map<UnitId, number>();
   #epoch: number;
   #before: Look | undefined;
@@ -180,11 +180,11 @@ export class FiguresReader {
     const found: string[] = [];
     for (const before of this.#before?.tenants ?? []) {
       const { thread, incarnation, isAlive } = before;
-      // Attached threads leave as they like.
+      // Only actor threads are reported: attached threads may exit at any time.
       if (!isAlive || thread >= this.#source.memory.sizes.actorThreads) continue;
       const now = look.tenants.find((one) => one.thread === thread);
       if (now?.isAlive && now.incarnation === incarnation) continue;
-      found.push(`thread ${thread} has ended: ${describeTenants(before)}`);
+      found.push(`thread ${thread} exited: ${describeTenants(before)}`);
     }
     found.push(...changesSince(this.#source.memory.layoutStore, this.#epoch, epoch));
     this.#epoch = epoch;
@@ -216,7 +216,7 @@ function ratesBetween(before: Look, now: Look, seconds: number): Rates {
   };
 }
 
-/** Between the first seal of an epoch and the moment that the next one is served. */
+/** Returns true from the first seal of an epoch until the next epoch is serving. */
 function isReconfiguring(memory: LogMemory, map: ProjectionMap): boolean {
   const isBuilt = map.sequencer === NO_SEQUENCER || knowsTail(memory, map);
   return isSealed({ memory, map }) || !isBuilt;
@@ -247,11 +247,11 @@ const LOOK_MS = 1000;
 
 interface Viewer {
   show(figures: LogFigures): void;
-  /** There will be no more: they could not be read. */
+  /** Called when sampling has failed. No more samples follow. */
   end(): void;
 }
 
-/** The log is read once a second for all viewers, and not at all without one. */
+/** Samples the log once per second for all viewers, and not at all while there are no viewers. */
 export class Viewers {
   readonly #source: FiguresSource;
   readonly #viewers = new Set<Viewer>();
@@ -270,7 +270,9 @@ export class Viewers {
     return this.#latest ?? new FiguresReader(this.#source).read();
   }
 
-  /** Shows the figures now, and then once a second, until the returned function is called. */
+  /**
+   * Sends the statistics to the viewer now and then once per second, until the returned function is called.
+   */
   add(viewer: Viewer): () => void {
     this.#viewers.add(viewer);
     if (this.#latest === undefined) this.#look();
@@ -293,7 +295,7 @@ export class Viewers {
         await unheldDelay(LOOK_MS, looking.signal);
       }
     } catch {
-      // No error here may end the program that is being watched. The page reports it.
+      // A dashboard error must not crash the monitored program. The page reports the disconnection.
       this.#latest = undefined;
       for (const viewer of this.#viewers) viewer.end();
       this.#viewers.clear();

@@ -32,7 +32,7 @@ for (const [what, options, log, unit] of [
     await Promise.all(entries.map((entry) => tango.log.append(entry)));
     const memory = new LogMemory(tango.handle.buffers);
     const figures = new FiguresReader({ memory, link: { thread: 0 }, clock: performance }).read();
-    // As `tangolog top` receives them.
+    // Serialize the statistics, as for `tangolog top`.
     const { chains } = panels(JSON.parse(JSON.stringify(figures)));
     assert.match(chains, log);
     assert.match(chains, unit);

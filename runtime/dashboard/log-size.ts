@@ -2,11 +2,11 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 
-/** Sizes are sums over the chains, and count one replica. */
+/** Sizes are summed over all chains, and count one replica. */
 export interface LogSize {
-  /** Of all positions that are not trimmed. */
+  /** The size of all untrimmed positions. */
   readonly bytes: number;
-  /** What `logBytes` allows; undefined: there is no limit. */
+  /** The size that `logBytes` allows, or undefined if there is no limit. */
   readonly limit: number | undefined;
   /** Whether the units hold only the newest positions, and a file holds the rest. */
   readonly hasWindow: boolean;
@@ -25,8 +25,9 @@ export function readLogSize(memory: LogMemory): LogSize {
 }
 
 /**
- * The used share of a unit that holds its part of a log with a limit. For any other unit a share would be
- * misleading, so the result is the memory that it uses. Earlier versions send no `size`, and have a limit.
+ * Returns a unit's usage. For an in-memory log with a limit, this is the fraction of the unit in use. For
+ * any other log, a fraction would be misleading, so it is the bytes in use. Earlier versions send no
+ * `size`, and always have a limit.
  */
 export function unitUsage(
   { chunks, freeChunks }: UnitStats,

@@ -1,4 +1,6 @@
-/** The look of the page: quiet, in one column on a phone, light or dark as the system is. */
+/**
+ * The page's style sheet. It uses one column on small screens, and follows the system's light or dark mode.
+ */
 
 export const STYLE = `
 :root {

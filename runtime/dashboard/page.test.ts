@@ -1,4 +1,4 @@
-/** What the page says while no figures come: its script, with a browser that the test plays. */
+/** Tests the status messages of the page's script while no events arrive, in a fake browser. */
 import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -7,14 +7,14 @@ import { page } from './page.ts';
 const pages = suite('page of the dashboard');
 
 interface Source {
-  /** 0: connecting, 1: open, 2: refused. */
+  /** 0 means connecting, 1 open, and 2 rejected. */
   readyState: number;
   close(): void;
   onerror(): void;
   onmessage(event: { readonly data: string }): void;
 }
 
-/** Runs the script of the page. Time passes when the test says so. */
+/** Runs the page's script. Timers fire only when the test calls passTime(). */
 class Browser {
   readonly sources: Source[] = [];
   readonly #elements = new Map<string, { textContent: string; innerHTML: string }>();
@@ -48,7 +48,7 @@ class Browser {
     return this.sources[this.sources.length - 1];
   }
 
-  /** Empty while figures come. */
+  /** The status message, which is empty while events arrive. */
   get note(): string {
     return this.#element('away').textContent;
   }
@@ -71,7 +71,7 @@ function send({ source }: Browser): void {
   source.onmessage({ data: '{"state":"serving"}' });
 }
 
-pages('says that the thread is busy when an open connection falls silent', () => {
+pages('reports a busy thread when an open connection goes silent', () => {
   const browser = new Browser();
   send(browser);
   assert.is(browser.note, '');
@@ -81,20 +81,20 @@ pages('says that the thread is busy when an open connection falls silent', () =>
   assert.is(browser.note, '');
 });
 
-pages('says that the dashboard has ended, for as long as no server answers', () => {
+pages('reports a closed dashboard for as long as no server responds', () => {
   const browser = new Browser();
   send(browser);
   browser.source.readyState = 0;
   browser.source.onerror();
   browser.passTime();
-  assert.match(browser.note, /has ended$/);
+  assert.match(browser.note, /has closed$/);
 });
 
-pages('says that too many look, and asks again', () => {
+pages('reports too many viewers, and reconnects', () => {
   const browser = new Browser();
   browser.source.readyState = 2;
   browser.source.onerror();
-  assert.match(browser.note, /too many look/);
+  assert.match(browser.note, /too many viewers/);
   browser.passTime();
   assert.is(browser.sources.length, 2);
   send(browser);

@@ -1,46 +1,52 @@
-/** The pages: they need nothing from elsewhere, and are allowed nothing. */
+/**
+ * The dashboard's HTML pages. They are self-contained, and their content security policy allows nothing
+ * else.
+ */
 import { createHash } from 'node:crypto';
 import { Html, html } from './html.ts';
 import { STYLE } from './page-style.ts';
 import type { ObjectPanels, PanelId } from './panels.ts';
 
-/** Disconnects while the page is hidden. A thread that blocks keeps its connection: only silence tells. */
+/**
+ * The page's script. It disconnects while the page is hidden. A blocked server thread keeps its connection
+ * open, so only a timeout can detect it.
+ */
 const SCRIPT = `
 const waitMs = 3000;
 let events;
 let waiting;
-function tell(why) {
+function showStatus(why) {
   document.getElementById('away').textContent = why;
   document.body.classList.toggle('away', why !== '');
 }
-function listen() {
+function resetTimeout() {
   clearTimeout(waiting);
-  waiting = setTimeout(tell, waitMs, 'no answer: the thread that serves this page is busy');
+  waiting = setTimeout(showStatus, waitMs, 'no answer: the thread that serves this page is busy');
 }
-function look() {
+function connect() {
   events?.close();
   clearTimeout(waiting);
   if (document.hidden) return;
   events = new EventSource('events');
-  listen();
+  resetTimeout();
   events.onerror = () => {
     clearTimeout(waiting);
-    if (events.readyState !== 2) return tell('no answer: the dashboard has ended');
-    // A browser does not connect again by itself after a refusal.
-    tell('no figures: too many look already');
-    waiting = setTimeout(look, waitMs);
+    if (events.readyState !== 2) return showStatus('no answer: the dashboard has closed');
+    // A browser does not reconnect after an error response, so retry explicitly.
+    showStatus('no data: too many viewers');
+    waiting = setTimeout(connect, waitMs);
   };
   events.onmessage = ({ data }) => {
-    tell('');
-    listen();
+    showStatus('');
+    resetTimeout();
     for (const [id, html] of Object.entries(JSON.parse(data))) {
       const panel = document.getElementById(id);
       if (panel.shown !== html) panel.innerHTML = panel.shown = html;
     }
   };
 }
-document.addEventListener('visibilitychange', look);
-look();
+document.addEventListener('visibilitychange', connect);
+connect();
 `;
 
 const hashOf = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
@@ -58,17 +64,17 @@ export const PAGE_POLICY = [
 type Panels = Readonly<Record<PanelId, string>> & Partial<ObjectPanels>;
 
 const TITLES: readonly (readonly [id: keyof Panels, title: string, isWide: boolean])[] = [
-  ['rates', 'By second', true],
+  ['rates', 'Rates', true],
   ['objects', 'Objects', true],
   ['jobs', 'Jobs', false],
   ['locks', 'Locks', false],
-  ['tape', 'The log', true],
+  ['tape', 'Log', true],
   ['chains', 'Chains', false],
   ['threads', 'Threads', false],
-  ['changes', 'What has changed', true],
+  ['changes', 'Events', true],
 ];
 
-/** With the panels as they are now, so that there is something to see at once. */
+/** Renders the page with the current panels, so that it has content before the first event arrives. */
 export function page(panels: Panels): string {
   const sections = TITLES.flatMap(([id, title, isWide]) => {
     const panel = panels[id];
@@ -82,7 +88,7 @@ export function page(panels: Panels): string {
 <script>${new Html(SCRIPT)}</script>`);
 }
 
-/** A page that stands still, with a way back. */
+/** Renders a static page with a link back to the dashboard. */
 export function stillPage(content: Html): string {
   return documentOf(html`<header><h1>tangolog</h1><a href="./">all objects</a></header>
 <main><section class="wide">${content}</section></main>`);

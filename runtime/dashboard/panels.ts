@@ -1,4 +1,4 @@
-/** The parts of the page that change, as HTML, by the id of the element that holds them. */
+/** Renders the live panels of the page as HTML, keyed by the id of their container element. */
 import type { Extent, Range } from '../../actors/projection.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 import { type Html, html } from './html.ts';
@@ -20,7 +20,7 @@ import { PLACES, type Place, type Tape } from './tape.ts';
 
 export type PanelId = 'state' | 'rates' | 'tape' | 'chains' | 'threads' | 'changes';
 
-/** These come from tango-objects/, which knows the classes. */
+/** These panels are rendered by tango-objects/, which knows the object classes. */
 export type ObjectPanels = Readonly<Record<'objects' | 'locks' | 'jobs', string>>;
 
 export function panels(figures: LogFigures): Record<PanelId, string> {
@@ -56,7 +56,7 @@ function ratesPanel({ history, totals }: LogFigures): Html {
   return html`<div class="charts">${charts}</div><dl>${counts}</dl>`;
 }
 
-/** Of the last minute; the latest on the right. */
+/** Draws a chart of the last minute, with the newest value on the right. */
 function curve(values: readonly number[]): Html {
   const top = Math.max(1, ...values);
   const points = values.map((value, i) => {
@@ -78,7 +78,7 @@ function chainsPanel(figures: LogFigures): Html {
   return html`${log}${all}<p><small>${counted(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
-/** Of earlier ranges, only which units have them. */
+/** Renders a range. For a closed range, shows only the units of its chains. */
 function rangeRow({ from, to, extents }: Range, figures: LogFigures): Html {
   if (to === undefined) {
     const chains = extents.map((extent) => chainRow(extent, figures));
@@ -118,7 +118,7 @@ function threadsPanel({ threads, moreThreads }: LogFigures): Html {
     moreThreads === 0
       ? ''
       : html`<p class="note"><small>And ${whole(moreThreads)} more.</small></p>`;
-  return html`<table class="threads"><thead><tr><th>thread</th><th>serves</th><th>appends/s</th>
+  return html`<table class="threads"><thead><tr><th>thread</th><th>roles</th><th>appends/s</th>
 <th>reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${more}`;
 }
 
@@ -126,13 +126,13 @@ function threadRow(figures: ThreadFigures): Html {
   const { thread, isAlive, isThis, rates } = figures;
   const what = `${describeTenants(figures)}${isThis ? ' (serves this page)' : ''}`;
   const cell = (value = 0): Html => html`<td>${value === 0 ? '' : short(value)}</td>`;
-  const ended = isAlive ? '' : 'ended: ';
+  const ended = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${ended}${what}</td>
 ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
 }
 
 function changesPanel({ changes }: LogFigures): Html {
-  if (changes.length === 0) return html`<p><small>nothing since the log was opened</small></p>`;
+  if (changes.length === 0) return html`<p><small>no events since the log was opened</small></p>`;
   const rows = changes.map(
     ({ secondsAgo, what }) => html`<li><small>${ago(secondsAgo)}</small><span>${what}</span></li>`,
   );
@@ -142,22 +142,22 @@ function changesPanel({ changes }: LogFigures): Html {
 const PLACE_NAMES: Readonly<Record<Place, string>> = {
   entry: 'entries',
   junk: 'junk',
-  open: 'not written yet',
+  open: 'unwritten',
   trimmed: 'trimmed',
   lost: 'lost',
 };
 const TAPE_HEIGHT = 20;
 
-/** The log as a tape: a drawing of what is at its positions, and what the colours mean. */
+/** Draws the log as a tape that shows the state of its positions, with a legend. */
 function tapePanel({ tape, decidedMark, durableMark }: LogFigures): Html {
   const { from, to, last } = tape;
   if (from === to) return html`<p>The log is empty: everything below ${whole(to)} is trimmed.</p>`;
-  const disk = durableMark === undefined ? '' : `, on the disk below ${whole(durableMark)}`;
+  const disk = durableMark === undefined ? '' : `, durable below ${whole(durableMark)}`;
   return html`${overview(tape, durableMark)}
 <p class="ends"><small>${whole(from)}, the trim mark</small><small>${whole(to)}, the tail</small></p>
 <h3>The last ${last.length} positions</h3>${positions(last)}
 <p class="legend">${legend(tape)}</p>
-<p><small>Decided for good below ${whole(decidedMark)}${disk}.</small></p>`;
+<p><small>Decided below ${whole(decidedMark)}${disk}.</small></p>`;
 }
 
 function overview({ from, to, cells }: Tape, durableMark: number | undefined): Html {

@@ -1,4 +1,4 @@
-/** The figures that page and terminal show, and how they write numbers: three digits and a unit. */
+/** The statistics that the page and `tangolog top` display, and their number formatting. */
 import type { ThreadCounter } from '../../actors/thread-counters.ts';
 import type { Rates } from './log-figures.ts';
 import type { LogSize } from './log-size.ts';
@@ -17,45 +17,45 @@ export const RATES: readonly ShownRate[] = [
   { title: 'Trimmed', name: 'trimmed', show: (value) => `${short(value)}/s` },
 ];
 
-/** The most telling first. */
+/** The counters to display, most important first. */
 export const COUNTS: readonly (readonly [name: ThreadCounter, title: string])[] = [
   ['reconfigurations', 'reconfigurations'],
   ['checkpoints', 'checkpoints'],
   ['repairs', 'entries repaired'],
   ['fills', 'holes filled'],
-  ['disturbedAppends', 'appends disturbed'],
+  ['disturbedAppends', 'disturbed appends'],
   ['conflicts', 'conflicts'],
 ];
 
 const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 
-/** 1.23 M */
+/** Formats a number like `1.23 M`. */
 export function short(value: number): string {
   return scaled(value, ['', ' K', ' M', ' G']);
 }
 
-/** 1,234,567 */
+/** Formats a number like `1,234,567`. */
 export function whole(value: number): string {
   return WHOLE.format(value);
 }
 
-/** 1 stream, 2,000 streams */
+/** Formats a count like `1 stream` or `2,000 streams`. */
 export function counted(value: number, what: string): string {
   return `${whole(value)} ${what}${value === 1 ? '' : 's'}`;
 }
 
-/** 12.3 MB */
+/** Formats a size like `12.3 MB`. */
 export function shortBytes(bytes: number): string {
   return scaled(bytes, [' B', ' kB', ' MB', ' GB']);
 }
 
-/** 1.23 µs; 0: there is none */
+/** Formats a duration like `1.23 µs`. Zero means no measurement, and yields a dash. */
 export function shortTime(nanoseconds: number): string {
   return nanoseconds === 0 ? '–' : scaled(nanoseconds, [' ns', ' µs', ' ms', ' s']);
 }
 
-/** 5 s ago, 3 min ago, 2 h ago; undefined: before the first viewer */
+/** Formats an age like `5 s ago`, `3 min ago` or `2 h ago`. An unknown age yields `earlier`. */
 export function ago(seconds: number | undefined): string {
   if (seconds === undefined) return 'earlier';
   if (seconds < 60) return `${Math.floor(seconds)} s ago`;
@@ -63,23 +63,25 @@ export function ago(seconds: number | undefined): string {
   return `${Math.floor(seconds / of)} ${unit} ago`;
 }
 
-/** 43 % */
+/** Formats a fraction like `43 %`. */
 export function percent(share: number): string {
   const value = 100 * share;
   if (value > 0 && value < 1) return '< 1 %';
   return value < 100 && value > 99 ? '> 99 %' : `${Math.round(value)} %`;
 }
 
-/** `12 MB, 4 % of 268 MB`, or `12 MB on disk, no limit`. */
+/** Formats a log's size like `12 MB, 4 % of 268 MB` or `12 MB on disk, no limit`. */
 export function describeSize({ bytes, limit, hasWindow }: LogSize): string {
   const used = `${shortBytes(bytes)}${hasWindow ? ' on disk' : ''}`;
   if (limit === undefined) return `${used}, no limit`;
   return `${used}, ${percent(bytes / limit)} of ${shortBytes(limit)}`;
 }
 
-/** Each unit is a thousand of the one before. */
+/**
+ * Formats a value with three significant digits. Each of the `units` is a thousand times the previous unit.
+ */
 function scaled(value: number, units: readonly string[]): string {
-  // Below ten of the smallest, more than one decimal says nothing.
+  // Values below ten get at most one decimal place.
   const rounded = value < 10 ? Math.round(value * 10) / 10 : Number(value.toPrecision(3));
   const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
   return `${THREE_DIGITS.format(rounded / 1000 ** power)}${units[power]}`;

@@ -1,10 +1,16 @@
-/** What is at the log's positions: all of it in samples, the last ones one by one. Takes no lock. */
+/**
+ * Reads the state of the log's positions without locking: a sample of the whole log, and each of the last
+ * positions.
+ */
 import { unitTenancy } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 
-/** `open`: granted, and not written on the whole chain yet. `lost`: no replica is left. */
+/**
+ * The states of a position. `open` means granted but not yet written to the whole chain. `lost` means that
+ * no replica remains.
+ */
 export const PLACES = ['entry', 'junk', 'open', 'trimmed', 'lost'] as const;
 export type Place = (typeof PLACES)[number];
 type Cell = Readonly<Partial<Record<Place, number>>>;
@@ -12,16 +18,19 @@ type Cell = Readonly<Partial<Record<Place, number>>>;
 const CELLS_MAX = 120;
 const SAMPLES_PER_CELL = 8;
 const LAST_MAX = 96;
-/** Of the golden ratio: samples that no stride of the chains can meet in step. */
+/**
+ * The fractional part of the golden ratio. It spreads the samples so that they do not align with the
+ * striping across chains.
+ */
 const SPREAD = 0.618_033_988_749_895;
 
 export interface Tape {
   readonly from: number;
   /** Exclusive. */
   readonly to: number;
-  /** From left to right, each an equal part of the tape: how many of its samples were what. */
+  /** Equal parts of the tape, from left to right. Each cell counts its samples by state. */
   readonly cells: readonly Cell[];
-  /** What is at the last positions, one by one, up to `to`. */
+  /** The state of each of the last positions before `to`. */
   readonly last: readonly Place[];
 }
 
@@ -52,13 +61,14 @@ function sampled(memory: LogMemory, map: ProjectionMap, start: number, end: numb
   return found;
 }
 
-/** As a reader sees it: at the last replica of the chain. */
+/** Returns a position's state as a reader sees it, at the last replica of the chain. */
 function placeAt(memory: LogMemory, map: ProjectionMap, position: number): Place {
   const chain = map.chainOf(position);
   if (chain.length === 0) return 'lost';
   const unit = chain[chain.length - 1];
   const there = memory.unit(unit).slots.look(map.addressOf(position));
-  // AFTER the look: a memory that was wiped since says nothing of this unit.
+  // Check the tenancy AFTER reading the slot: if the memory was wiped meanwhile, the slot did not belong to
+  // this unit.
   if (memory.unit(unit).tenancy() !== unitTenancy(unit)) return 'open';
   if (there === SlotOutcome.WRITTEN) return 'entry';
   if (there === SlotOutcome.JUNK) return 'junk';

@@ -7,7 +7,7 @@ const constants = suite('constants');
 
 const split = (...lines: string[]) => splitConstants(lines.join('\n'), 'own');
 
-constants('numbers move out, and each line stays where it is', () => {
+constants('moves numeric constants out, and preserves line numbers', () => {
   const words = 'import { WORD_BYTES } from "./words.js";';
   const found = split(
     words,
@@ -28,7 +28,7 @@ constants('numbers move out, and each line stays where it is', () => {
   ]);
 });
 
-constants('everything else stays', () => {
+constants('leaves all other declarations unchanged', () => {
   for (const line of [
     'const AT = 8 / WORD_BYTES;',
     'const NOW = Date.now();',
@@ -43,7 +43,7 @@ constants('everything else stays', () => {
   }
 });
 
-constants('the joined library has the numbers, and none of its texts was taken for code', () => {
+constants('the bundle has inlined constants, and no string was mistaken for code', () => {
   const folder = new URL('../../joined/', import.meta.url);
   const names = readdirSync(folder).filter((name) => name.endsWith('.js'));
   const code = names.map((name) => readFileSync(new URL(name, folder), 'utf8')).join();

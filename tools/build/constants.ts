@@ -1,7 +1,7 @@
 /**
- * Lets esbuild put numbers in the place of their names. In a joined file every constant is a variable, which
- * V8 has to load and to check, and its optimizer takes longer over that, too. esbuild replaces only the
- * constants of modules without imports, so those of each module move into such a one.
+ * Lets esbuild inline numeric constants. In a bundle, every constant is a variable that V8 has to load and
+ * check, which also slows its optimizer. esbuild inlines only constants from modules without imports, so
+ * each module's constants are moved into such a module.
  */
 import { runInThisContext } from 'node:vm';
 import * as words from '../../shared-memory/words.ts';
@@ -12,12 +12,19 @@ const IMPORTED_WORDS = /^import \{(.*)\} from ['"].*\/words\.js['"];$/m;
 const INFINITY = 'Number.POSITIVE_INFINITY';
 
 export interface SplitModule {
-  /** With as many lines as before, so that its source map stays right. */
+  /**
+   * The module without its constants. It has the same number of lines, so that its source map stays valid.
+   */
   readonly rest: string;
   readonly constants: string;
 }
 
-/** `code`: a module as tsc writes it. `specifier`: by which its rest imports the constants. */
+/**
+ * Splits the numeric constants off a module.
+ *
+ * @param code The module as emitted by tsc.
+ * @param specifier The specifier from which the remaining code imports the constants.
+ */
 export function splitConstants(code: string, specifier: string): SplitModule {
   const values = new Map<string, string>([[INFINITY, 'Infinity']]);
   const imported = IMPORTED_WORDS.exec(code)?.[1]

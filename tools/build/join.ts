@@ -1,6 +1,6 @@
 /**
- * Joins the compiled modules of the library into a few files, in the place of its entry points: a thread
- * loads those much faster. `--sourcemap` writes their maps.
+ * Bundles the compiled library into a few files that replace its entry points, because a thread loads them
+ * much faster. `--sourcemap` also writes source maps.
  */
 import { readFile } from 'node:fs/promises';
 import { relative } from 'node:path';
@@ -36,7 +36,7 @@ await build({
   outbase: 'dist',
   outdir: 'dist',
   allowOverwrite: true,
-  // Constants are replaced only with this. Names and lines of their own stay.
+  // Required for inlining constants. Identifiers and line breaks are preserved.
   minifySyntax: true,
   plugins: [constants],
   sourcemap: process.argv.includes('--sourcemap'),

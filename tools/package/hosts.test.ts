@@ -1,7 +1,4 @@
-/**
- * Other runtimes and frameworks, each played by Node with what makes it different
- * (docs/guides/frameworks.md).
- */
+/** Tests other runtimes and frameworks by emulating their differences in Node (docs/guides/frameworks.md). */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +19,10 @@ const NEXT = `const Real = Date;
   Object.assign(Date, { prototype: Real.prototype, now: Real.now });
   Real.prototype.constructor = Date;`;
 
-/** The lines that `program` prints, and the files that it leaves. `tell` prints why a call fails. */
+/**
+ * Runs `program` in an emulated host, and returns its output lines and the files that it created. In the
+ * program, `tell` prints the error of a failing call.
+ */
 async function runIn(host: string, program: string): Promise<{ lines: string[]; files: string[] }> {
   const text = `${host}
     const { open } = await import(${JSON.stringify(import.meta.resolve('tangolog'))});
@@ -41,13 +41,13 @@ async function runIn(host: string, program: string): Promise<{ lines: string[]; 
 
 const hosts = suite('hosts');
 
-hosts('Bun imports the package, and open() says what it needs before it makes a file', async () => {
+hosts('Bun can import the package, and open() rejects before it creates a file', async () => {
   const { lines, files } = await runIn(BUN, "await tell(() => open({ directory: 'data' }));");
   assert.match(lines[0], /^ERR_UNSUPPORTED tangolog needs Node.*bun=1.3.11$/);
   assert.equal(files, []);
 });
 
-hosts('Deno is refused pools, kills, disk and etcd, and the log goes on', async () => {
+hosts('in Deno, pools, kill, disk and etcd are rejected, and the log keeps working', async () => {
   const program = `const tango = await open(small);
     const etcd = { endpoints: [], prefix: 'a' };
     await tell(() => tango.pool({ module: process.cwd() + '/tasks.js' }));
@@ -73,7 +73,7 @@ inLongRun(hosts)('in Deno a stalled thread is not terminated, not even by close(
   assert.equal((await runIn(DENO, program)).lines, ['closed']);
 });
 
-hosts('dates are values in a server of Next.js', async () => {
+hosts('dates can be stored in a Next.js server', async () => {
   const program = `const tango = await open(small);
     const map = await tango.map('m');
     await map.set(new Date(1), { at: new Date(7) });

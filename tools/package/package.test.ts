@@ -1,6 +1,6 @@
 /**
- * The package as a user gets it: packed, put into the node_modules of a project, imported, required,
- * compiled against. Works offline.
+ * Tests the package as a user receives it: packed, installed in a project, imported, required and compiled
+ * against. The tests work offline.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -37,7 +37,7 @@ const {
 
 const packed = suite('the packed package');
 
-/** A project that has the package installed, and its files. */
+/** The project that has the package installed, the package's folder in it, and the package's files. */
 let project = '';
 let installed = '';
 let files: readonly string[] = [];
@@ -52,13 +52,16 @@ function run(file: string, args: readonly string[], cwd = project): Promise<stri
   );
 }
 
-/** Packs a copy without `prepare`, which npm 10 always runs, and which removes what tests run from. */
+/**
+ * Lists the files that npm would pack. It packs a copy without scripts, because npm 10 always runs
+ * `prepare`, which deletes the folder that the tests run from.
+ */
 async function packedFiles(): Promise<string[]> {
   const copy = mkdtempSync(join(tmpdir(), 'tangolog-packed-'));
   try {
     const { scripts: _scripts, ...about } = require('tangolog/package.json');
     for (const path of about.files.filter((one: string) => !one.startsWith('!'))) {
-      // Other tests write there meanwhile.
+      // Skip dist/tools, where other tests write concurrently.
       const filter = (one: string): boolean => one !== join(root, 'dist', 'tools');
       cpSync(join(root, path), join(copy, path), { recursive: true, filter });
     }
@@ -88,7 +91,7 @@ packed.after(() => {
   if (project !== '') rmSync(project, { recursive: true, force: true });
 });
 
-packed('holds every file that one of its files imports, and no tests', () => {
+packed('contains every imported file, and no tests', () => {
   const known = new Set(files);
   const missing: string[] = [];
   for (const path of files.filter((one) => /\.c?js$/.test(one))) {
@@ -109,23 +112,23 @@ packed('holds every file that one of its files imports, and no tests', () => {
   assert.equal(apparatus, []);
 });
 
-packed('makes npm install none of the packages that it has adapters for', () => {
+packed('does not make npm install the packages that it has adapters for', () => {
   const isInstalled = (name: string): boolean =>
     name in dependencies || !peerDependenciesMeta[name]?.optional;
   const peers = Object.keys({ ...peerDependencies, ...peerDependenciesMeta });
   assert.equal(peers.filter(isInstalled), []);
 });
 
-packed('is imported', async () => {
+packed('can be imported', async () => {
   assert.is(await run(process.execPath, ['run.mjs']), 'one 42 TangoMap\n');
 });
 
-packed('is required, where Node requires ES modules', async () => {
+packed('can be required if Node supports require() of ES modules', async () => {
   if (!('require_module' in process.features)) return;
   assert.is(await run(process.execPath, ['run.cjs']), 'one 42 TangoMap\n');
 });
 
-packed('has its command line', async () => {
+packed('includes the command line', async () => {
   const { version } = require('tangolog/package.json') as { version: string };
   const bin = join(installed, 'dist', 'bench', 'tangolog.js');
   assert.is(await run(process.execPath, [bin, '--version']), `${version}\n`);
@@ -138,11 +141,11 @@ packed('has types for both kinds of module, without extra settings', async () =>
   await run(process.execPath, [compiler, ...settings, 'types.mts', 'types.cts']);
 });
 
-packed('has types that compilers from 5.4 on can read, whatever their settings', () => {
+packed('has types that TypeScript 5.4 and later can read with any settings', () => {
   const unreadable = [
-    // Typed arrays and the built-in iterators have got parameters since.
+    // Typed arrays and built-in iterators gained type parameters in later versions.
     /\b(?:\w+\dArray|\w*IterableIterator)<[^<>]*(?:ArrayBuffer\w*|, \w+)>/,
-    // Needs esModuleInterop, which commonjs did not have by default.
+    // A default import needs esModuleInterop, which was off by default for CommonJS.
     /^import (?:type )?\w+(?:, .*)? from ['"]node:/m,
   ];
   const found = files.filter((path) => {
@@ -153,19 +156,19 @@ packed('has types that compilers from 5.4 on can read, whatever their settings',
   assert.equal(found, []);
 });
 
-packed('has the same values for who requires it as for who imports it', async () => {
+packed('declares the same values for require() as for import', async () => {
   const names = Object.keys(await import('tangolog')).sort();
   const text = readFileSync(join(installed, 'dist', 'index.d.cts'), 'utf8');
   const declared = [...text.matchAll(/^export declare const (\w+):/gm)].map(([, name]) => name);
   assert.equal(declared.sort(), names);
 });
 
-packed('has classes with the names under which they are exported', async () => {
+packed('its classes have the names under which they are exported', async () => {
   const values: Record<string, { readonly name: string }> = await import('tangolog');
   for (const [name, value] of Object.entries(values)) assert.is(value.name, name);
 });
 
-inLongRun(packed)('says what to do within a bundle', async () => {
+inLongRun(packed)('reports a helpful error when it is bundled', async () => {
   const bundler = join(dirname(require.resolve('esbuild/package.json')), 'bin', 'esbuild');
   const elsewhere = mkdtempSync(join(tmpdir(), 'tangolog-bundle-'));
   writeFileSync(
@@ -189,7 +192,7 @@ inLongRun(packed)('says what to do within a bundle', async () => {
   }
 });
 
-packed('says what to do where the files of its threads are not', async () => {
+packed('reports a helpful error when its worker files are missing', async () => {
   rmSync(join(installed, 'dist', 'runtime', 'log-worker.js'));
   const error = await run(process.execPath, ['run.mjs']).catch(String);
   assert.match(error, /ERR_UNSUPPORTED.*--external:tangolog/);

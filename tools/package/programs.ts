@@ -1,4 +1,7 @@
-/** Programs of a user's project, by file name: the smallest that touch threads, a pool and the types. */
+/**
+ * The files of a sample user project, by name: minimal programs that exercise threads, a pool and the
+ * types.
+ */
 
 const OPEN = 'await open({ logBytes: 1 << 20, entryBytesMax: 4096 })';
 

@@ -1,4 +1,4 @@
-/** Programs, types and flags of released commits still work (README.md). */
+/** Checks that the programs, types and flags of released commits still work (README.md). */
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -21,10 +21,13 @@ const PAGES = [
   ...COMMITS.flatMap((commit) => [commit, `${commit}-types`]),
   '51ba2f9-examples',
 ];
-/** Their programs are left to the long run. */
+/** The programs of these pages run only in the long run. */
 const SLOW_PAGES = ['51ba2f9-adapters', '51ba2f9-moving'];
 
-/** For `COMMIT-types.md`, which compares them with today's. */
+/**
+ * Unpacks the released declarations for `COMMIT-types.md`, which compares them with the current
+ * declarations.
+ */
 function addTypes(folder: string): void {
   for (const commit of COMMITS) {
     const packed = readFileSync(join(ROOT, FOLDER, `${commit}-types.json.gz`));

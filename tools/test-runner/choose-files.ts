@@ -1,8 +1,8 @@
-/** Which files the short run leaves to the long one, and which the long run would only repeat. */
+/** Decides which files the short run skips, and which files the long run would only repeat. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** They spend their time starting processes, threads and servers, however small their amounts are. */
+/** Files that are slow at any test size, because they start processes, threads or servers. */
 const SLOW = [
   /\/tools\/package\/[\w-]+\.test\./,
   /\/bench\/(?:experiments|papers|papers\/model|stores)\/[\w-]+\.test\./,
@@ -13,14 +13,17 @@ const SLOW = [
   /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,
 ];
 
-/** Of an import, or of a worker. */
+/** Matches the relative path of an import or a worker. */
 const MODULE_PATH = /(?<=')\.\.?\/[\w./-]+\.[jt]s(?=')/g;
 
 export function isSlow(file: string): boolean {
   return SLOW.some((kind) => kind.test(file));
 }
 
-/** Whether the short run has all of this file: neither it nor a module that it names looks at `LONG`. */
+/**
+ * Returns true if the long run would only repeat the short run of this file: the file is not slow, and
+ * neither it nor any module that it references mentions `LONG`.
+ */
 export function isRepeat(file: string): boolean {
   const modules = new Set([file]);
   for (const module of modules) {

@@ -1,14 +1,15 @@
-/** Finds the compiled test files below a folder, and those that can share a process. */
+/** Finds the compiled test files under a folder, and groups the files that can share a process. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const TEST_FILE = /\.test\.[jt]s$/;
-/** `fixtures` holds test files that are broken on purpose; naming the folder itself still runs them. */
+/** `fixtures` holds deliberately broken test files. They still run if that folder is named explicitly. */
 const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures', '.git']);
 
 /**
- * The longest files in front, so that no core is idle while the last one runs: first those that take minutes
- * in the long run, then folders whose tests start processes, then what is larger than a module.
+ * The scheduling order. The longest files start first, so that no core is idle while the last file runs:
+ * tests that take minutes in the long run, then tests that start processes, then integration tests, then
+ * the rest.
  */
 const LONGEST_FIRST = [
   /(?:exploration|stress|simulation|process-kills|etcd-faults|mutants|anomalies|testing\/jobs)\b/,
@@ -17,11 +18,14 @@ const LONGEST_FIRST = [
   /./,
 ];
 
-/** In the text of a file that measures its process, or changes it for good. */
+/** Matches the source of a test that measures its process or changes it permanently. */
 const NEEDS_OWN_PROCESS =
   /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
 
-/** Absolute when `folder` is; only paths that contain `filter`. The longest come first. */
+/**
+ * Returns the test files whose paths contain `filter`, longest-running first. The paths are absolute if
+ * `folder` is.
+ */
 export function findTestFiles(folder: string, filter = ''): string[] {
   const found: string[] = [];
   const visit = (path: string): void => {
@@ -40,7 +44,7 @@ export function findTestFiles(folder: string, filter = ''): string[] {
   return found.sort().sort((a, b) => place(a) - place(b));
 }
 
-/** Up to `size` files for each process: neighbours, which load the same modules. */
+/** Groups up to `size` files per process. Adjacent files are grouped because they load the same modules. */
 export function groupFiles(files: readonly string[], size: number): string[][] {
   const groups: string[][] = [];
   let shared: string[] = [];

@@ -1,9 +1,9 @@
 /**
- * What `uvu` is inside a test process: the same suites, with every definition, run, start and outcome told
- * to the runner as an event.
+ * Wraps uvu inside a test process, and reports every definition, run, start and outcome to the runner as an
+ * event.
  *
- * uvu itself cannot be asked: it forgets a suite whose `.run()` was forgotten, and swallows what a hook
- * throws. Test files notice nothing; they import 'uvu', and get this from uvu-stand-in.ts.
+ * uvu's own results are not enough: it ignores a suite without a `.run()` call, and swallows errors thrown
+ * by hooks. Test files import 'uvu' as usual, and uvu-stand-in.ts gives them this wrapper.
  */
 
 import { inspect } from 'node:util';
@@ -16,7 +16,7 @@ type Uvu = typeof import('uvu');
 let suitesDefined = 0;
 let defaultSuite: number | undefined;
 
-/** Call BEFORE a file is loaded: uvu runs its suites, and none of the files before. */
+/** Resets uvu's queue. Call it BEFORE loading a file, so that uvu runs only that file's suites. */
 export function beginFile(): void {
   defaultSuite = undefined;
   Object.assign(globalThis, { UVU_QUEUE: [[null]], UVU_INDEX: 0 });
@@ -29,7 +29,7 @@ export function observed({ exec, suite, test }: Uvu): Uvu {
       const number = defineSuite(title);
       return observe(suite(title, context), () => number);
     },
-    // uvu's nameless suite exists in every file; it counts from its first use on.
+    // uvu's default suite exists in every file, so it is registered only on first use.
     test: observe(test, () => {
       defaultSuite ??= defineSuite('');
       return defaultSuite;
@@ -95,23 +95,26 @@ function watchHook<T>(number: number, hook: string, handler: Callback<T>): Callb
       await handler(context);
     } catch (thrown) {
       emitEvent({ type: 'HookFailed', suite: number, hook, message: describe(thrown) });
-      // uvu says nothing of a hook that throws; leave the stack in the file's output.
+      // uvu does not report hook errors, so print the stack to the file's output.
       console.error(asError(thrown));
       throw asError(thrown);
     }
   };
 }
 
-/** One line for the list of problems; the whole error is in the output of the file. */
+/** Summarizes an error in one line for the list of problems. The full error is in the file's output. */
 export function describe(thrown: unknown): string {
   if (!isError(thrown)) return `a thrown non-Error: ${inspect(thrown)}`;
   const lines = thrown.message.split('\n');
-  // How to repeat it is told by the report.
+  // Skip the reproduction hint, which the report prints separately.
   const what = lines.find((line) => !/^again with:/.test(line)) ?? lines[0];
   return `${thrown.name}: ${what}`;
 }
 
-/** uvu's own formatter fails on anything without name and stack, and then loses the failure. */
+/**
+ * Wraps a thrown non-Error. uvu's formatter crashes on values without a name and a stack, and then loses
+ * the failure.
+ */
 function asError(thrown: unknown): Error {
   return isError(thrown) ? thrown : new Error(describe(thrown));
 }

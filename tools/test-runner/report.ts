@@ -1,13 +1,13 @@
-/** What the runner prints: a line for each file, and what one needs to know of a red one at the end. */
+/** The runner's output: one line per file, and the details of each failed file at the end. */
 import { relative } from 'node:path';
 import { withSourcePlaces } from './source-places.ts';
 import type { TestFileReport } from './test-file.ts';
 
-/** How many files are named as the slowest. */
+/** How many of the slowest files are listed. */
 const SLOWEST = 5;
-/** Only a run of more than this many seconds has slow files. */
+/** The slowest files are listed only if all files together took at least this many seconds. */
 const SHORT_S = 20;
-/** Tests of random cases say so how to repeat the one that failed. */
+/** Matches the command that a randomized test prints to reproduce its failure. */
 const AGAIN = /\b(?:again with|repeat with|repeat): +(.+)/g;
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
@@ -17,7 +17,7 @@ export function printFile({ file, passed, failed, seconds, cpuS, problems }: Tes
   console.log(`${verdict}  ${nameOf(file).padEnd(62)} ${sum}, ${times}`);
 }
 
-/** Returns whether all is well. */
+/** Prints the summary. Returns true if at least one test passed and none failed. */
 export function printSum(reports: readonly TestFileReport[]): boolean {
   const red = reports.filter(({ problems }) => problems.length > 0);
   for (const { file, output } of red) {
@@ -27,7 +27,7 @@ export function printSum(reports: readonly TestFileReport[]): boolean {
   printSlowest(reports);
   for (const report of red) printProblems(report);
   const skipped = sum(reports, (report) => report.skipped);
-  if (skipped > 0) console.log(`${skipped} skipped: the long run has them, or they need etcd`);
+  if (skipped > 0) console.log(`${skipped} skipped: they belong to the long run, or need etcd`);
   const passed = sum(reports, (report) => report.passed);
   const failed = sum(reports, (report) => report.failed);
   console.log(`${passed} passed, ${failed} failed`);
@@ -36,7 +36,7 @@ export function printSum(reports: readonly TestFileReport[]): boolean {
 
 function printSlowest(reports: readonly TestFileReport[]): void {
   if (sum(reports, ({ seconds }) => seconds) < SHORT_S) return;
-  console.log(`\nthe slowest of ${reports.length} files, and in each the slowest test:`);
+  console.log(`\nthe slowest of ${reports.length} files, each with its slowest test:`);
   const slowest = reports.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
   for (const { file, seconds, cpuS, slowest: test } of slowest) {
     const times = `${seconds.toFixed(1)} s (${cpuS.toFixed(1)} s of CPU)`;
@@ -57,7 +57,7 @@ function printProblems({ file, after, output, problems }: TestFileReport): void 
   console.log('');
 }
 
-/** As one would name it in a command typed here. */
+/** Returns the path relative to the working directory, for use in a command. */
 function nameOf(file: string): string {
   return relative(process.cwd(), file);
 }

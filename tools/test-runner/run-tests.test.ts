@@ -1,6 +1,6 @@
 /**
- * Runs the runner over files that are broken on purpose, one of each kind, and one good file.
- * Each broken one must be red for its own reason: a runner that cannot fail proves nothing.
+ * Runs the runner on fixtures: one for each kind of broken file, and two that pass. Each broken file must
+ * fail for its own reason, because a runner that cannot fail proves nothing.
  */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -36,7 +36,9 @@ function run(...args: string[]): Promise<Run> {
   });
 }
 
-/** All that the runner printed about one fixture: its line, and for a red one its output and problems. */
+/**
+ * Returns the runner's output for one fixture: its result line and, if it failed, its output and problems.
+ */
 function sectionOf(output: string, fixture: string): string {
   const name = `\\S*${fixture}\\S*`;
   const line = new RegExp(`^(?:ok {2}|FAIL) {2}${name} .* s$`, 'm').exec(output);
@@ -49,7 +51,7 @@ function sectionOf(output: string, fixture: string): string {
 const runTests = suite<{ all: Run }>('run-tests');
 
 runTests.before(async (context) => {
-  // More at once than there are cores: some of them only wait.
+  // Run more files than there are cores, because some of them only wait.
   context.all = await run(
     '--deadline-s',
     '1.5',
@@ -61,7 +63,7 @@ runTests.before(async (context) => {
   );
 });
 
-/** Each broken fixture, and what its report must say. */
+/** Each broken fixture, with the message that its report must contain. */
 const reasons: readonly (readonly [fixture: string, says: RegExp])[] = [
   ['throwing-before', /hook "before" of suite "throwing-before" threw: Error: no cluster today/],
   ['throwing-after', /hook "after" of suite "throwing-after" threw: Error: would not close/],
@@ -71,12 +73,9 @@ const reasons: readonly (readonly [fixture: string, says: RegExp])[] = [
   ['live-worker', /hung: all tests ended, but something kept the process alive/],
   [
     'endless-loop',
-    /before the loop.*hung: got no further for 1.5 s, test "never returns".*endless loop/s,
+    /before the loop.*hung: no progress for 1.5 s, test "never returns".*endless loop/s,
   ],
-  [
-    'waits-for-ever',
-    /hung: got no further for 1.5 s, test "waits for a timer" .*active: .*Timeout/,
-  ],
+  ['waits-for-ever', /hung: no progress for 1.5 s, test "waits for a timer" .*active: .*Timeout/],
   [
     'exits-in-the-middle',
     /last words.*crashed: the process exited early, with code \d+, test "leaves"/s,
@@ -92,42 +91,42 @@ const reasons: readonly (readonly [fixture: string, says: RegExp])[] = [
 ];
 
 for (const [fixture, says] of reasons) {
-  runTests(`turns ${fixture} red and names the reason`, ({ all }) => {
+  runTests(`fails ${fixture} and names the reason`, ({ all }) => {
     const section = sectionOf(all.output, `${fixture}.test`);
     assert.match(section, /^FAIL .*, [1-9]\d* failed/);
     assert.match(section, says);
   });
 }
 
-runTests('leaves no fixture without a reason', () => {
+runTests('has an expected result for every fixture', () => {
   const names = [...reasons.map(([fixture]) => fixture), 'good', 'long'].sort();
   const found = findTestFiles(fixtures).map((path) => path.replace(/^.*[\\/]|\.test\..s$/g, ''));
   assert.equal(found, names);
 });
 
-runTests('names the files that a red one has shared its process with', ({ all }) => {
+runTests('names the files that shared a process with a failed file', ({ all }) => {
   assert.match(all.output, /^ +in one process after: .*good\.test/m);
 });
 
-runTests('shows where in the sources a test has failed', ({ all }) => {
+runTests('shows the source location of a failure', ({ all }) => {
   const section = sectionOf(all.output, 'failing-assertion.test');
   assert.match(section, /failing-assertion\.test\.ts:9:10/);
 });
 
-runTests('calls the good file green and shows none of its output', ({ all }) => {
+runTests('passes the good file and hides its output', ({ all }) => {
   assert.match(sectionOf(all.output, 'good.test'), /^ok .* 3 passed, [\d.]+ s, CPU [\d.]+ s\s*$/);
 });
 
-runTests('takes no file for stuck that is long, and gets on', ({ all }) => {
+runTests('does not treat a slow file that makes progress as stuck', ({ all }) => {
   assert.match(sectionOf(all.output, 'long.test'), /^ok .* 2 passed, [\d.]+ s, CPU [\d.]+ s$/m);
 });
 
-runTests('ends with the sum of tests and exit code 1 on any failure', ({ all }) => {
+runTests('prints the totals last, and exits with code 1 on any failure', ({ all }) => {
   assert.match(all.output, /\n\d+ passed, \d+ failed\n$/);
   assert.is(all.code, 1);
 });
 
-runTests('exits with code 0 when the only file found is green', async () => {
+runTests('exits with code 0 when the only file passes', async () => {
   const { code, output } = await run('--filter', 'good.test', fixtures);
   assert.match(output, /\n3 passed, 0 failed\n$/);
   assert.is(code, 0);
@@ -140,19 +139,19 @@ runTests('exits with code 1 when no test file was found', async () => {
   assert.is(code, 1);
 });
 
-runTests('takes no file for a repeat that is slow, or whose imports have amounts', () => {
+runTests('does not treat a file as a repeat if it is slow or its imports depend on LONG', () => {
   const filesOf = (name: string) => findTestFiles(`${here}/../..`, `${name}.test`);
   assert.equal(filesOf('value-key').map(isRepeat), [true]);
   assert.equal(filesOf('contracts').map(isRepeat), [false]);
   assert.equal(filesOf('').filter(isSlow).filter(isRepeat), []);
 });
 
-runTests('does not enter the fixtures from above', () => {
+runTests('skips the fixtures folder when searching its parent', () => {
   assert.ok(existsSync(fixtures));
   assert.not.ok(findTestFiles(here).some((path) => path.includes('fixtures')));
 });
 
-runTests('reports tests that an .only elsewhere kept from starting', () => {
+runTests('reports tests that never started because of an .only elsewhere', () => {
   const { failed, problems } = judge(
     [
       { type: 'SuiteDefined', suite: 0, title: 's' },

@@ -1,14 +1,17 @@
 /**
- * Runs every compiled test file, and says at the end how many tests passed.
+ * Runs every compiled test file, and prints how many tests passed.
  *
  *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
  *       [--files-per-process N] [--all] [--skip-repeats] [DIR]
  *
- * `--all`: the slow files too, as with a filter or in the long run.
- * `--skip-repeats`: for a long run after a short one; leaves out the files that are the same in both.
- * `--concurrency`: how many files run at once; twice as many as there are cores unless told otherwise.
- * `--deadline-s`: a file is red that gets no further for so long. The last line is `N passed, N failed`; the
- * exit code is 1 when anything failed or nothing was found. What counts as a failure is in verdict.ts.
+ * - `--all` includes the slow files, as a filter or the long run does.
+ * - `--skip-repeats` skips the files that are identical in both runs. Use it for a long run after a short
+ *   run.
+ * - `--concurrency` sets how many files run at once. The default is twice the number of cores.
+ * - `--deadline-s` fails a file that makes no progress for this long.
+ *
+ * The last line is `N passed, N failed`. The exit code is 1 if a test failed or none was found. verdict.ts
+ * defines what counts as a failure.
  */
 import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
@@ -21,9 +24,12 @@ import { printFile, printSum } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 import { placeStandIn } from './uvu-stand-in.ts';
 
-/** Files that run at once, for each core: a test waits for threads, disks and servers half of its time. */
+/** Concurrent files per core. A test spends about half its time waiting for threads, disks and servers. */
 const FILES_PER_CORE = 2;
-/** Most files of the short run would take longer to load and compile the product than to test it. */
+/**
+ * In the short run, files share a process, because loading and compiling the library takes longer than most
+ * of their tests.
+ */
 const FILES_PER_PROCESS = IS_LONG ? 1 : 12;
 
 interface Options {
@@ -45,7 +51,7 @@ const files = found.filter((file) =>
 );
 if (files.length < found.length) {
   console.log(
-    `${found.length - files.length} files are left to the ${IS_LONG ? 'short' : 'long'} run`,
+    `${found.length - files.length} files skipped: they belong to the ${IS_LONG ? 'short' : 'long'} run`,
   );
 }
 if (files.length === 0) console.log(`no test file found in ${options.folder}`);
@@ -78,12 +84,12 @@ function parseOptions(args: string[]): Options {
 
 function positive(name: string, text: string): number {
   const value = Number(text);
-  if (!(value > 0)) throw new RangeError(`a positive number was expected: --${name}=${text}`);
+  if (!(value > 0)) throw new RangeError(`the value must be a positive number: --${name}=${text}`);
   return value;
 }
 
 async function runAll(paths: readonly string[], options: Options): Promise<TestFileReport[]> {
-  // Every lane has something to do, however few files there are.
+  // Use smaller groups if there are few files, so that every concurrent slot has work.
   const waiting = groupFiles(
     paths,
     Math.min(options.filesPerProcess, paths.length / options.concurrency),

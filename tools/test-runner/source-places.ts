@@ -1,6 +1,6 @@
 /**
- * Turns places in compiled files into those in their sources, in the output that is shown.
- * `--enable-source-maps` would do so, too, but each thread would read the map of each module that it loads.
+ * Maps locations in compiled files to source locations in the printed output. `--enable-source-maps` would
+ * do the same, but every thread would then read the map of every module that it loads.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';

@@ -1,10 +1,10 @@
 /**
- * Runs test files in one process, and a process group: whatever a file does to itself or leaves behind, the
- * runner lives to tell.
+ * Runs test files in a child process with its own process group, so that the runner survives whatever a
+ * file does or leaves running.
  *
- * A file may take as long as it likes while it gets on: with each test that ends, and each line that a test
- * prints. A file that says nothing for `deadlineS` seconds, more on a busy machine, is asked what it has
- * open, and killed.
+ * A file has no time limit as long as it makes progress, which means finishing a test or printing a line. A
+ * file that is silent for `deadlineS` seconds (longer on a busy machine) is asked for its active resources,
+ * and then killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';
@@ -15,16 +15,16 @@ import { judge, type Verdict } from './verdict.ts';
 
 export interface TestFileReport extends Verdict {
   readonly file: string;
-  /** The files that its process has run before it. */
+  /** The files that ran earlier in the same process. */
   readonly after: readonly string[];
   readonly output: string;
 }
 
-/** How long a process may go on after its last test, for threads and sockets that wind down. */
+/** How long a process may stay alive after its last test, while its threads and sockets shut down. */
 const LINGER_MS_MAX = 10_000;
-/** A process in an endless loop does not answer. */
+/** How long to wait for the list of active resources. A process in an endless loop never replies. */
 const ANSWER_MS_MAX = 5_000;
-/** The pipes close with the last process that holds them; one that left the group is not waited for. */
+/** How long to wait for the pipes to close. A process that left the group could hold them open forever. */
 const PIPES_CLOSE_MS_MAX = 2_000;
 const OUTPUT_CHARS_MAX = 1 << 20;
 
@@ -33,18 +33,21 @@ const testProcess = fileURLToPath(
 );
 
 const running = new Set<ChildProcess>();
-// Test processes are in groups of their own: a Ctrl-C or the end of the runner must reach them too.
+// Test processes have their own process groups, so kill them explicitly on Ctrl-C or when the runner exits.
 process.on('exit', () => running.forEach(killGroup));
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(1));
 
-/** Reports of the first files, at least one: the process may have ended before it came to the others. */
+/**
+ * Runs the files in one process. Returns a report for each file that started, which is at least the first:
+ * the process may exit before it reaches the rest.
+ */
 export async function runTestFiles(
   files: readonly string[],
   deadlineS: number,
 ): Promise<TestFileReport[]> {
   const deadlineMs = deadlineS * 1000;
   const child = spawn(process.execPath, [testProcess, ...files], {
-    // No test leaves the machine, and parsing these triples the time that Node takes to start.
+    // No test connects to another machine, and parsing extra certificates triples Node's startup time.
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
@@ -68,7 +71,7 @@ export async function runTestFiles(
   const closed = new Promise((resolve) => child.once('close', resolve));
   const { code, signal } = await exitOf(child);
   patience.end();
-  // What the file left running would hold its pipes open, and disturb the next file.
+  // Leftover processes would hold the pipes open and disturb the next file.
   killGroup(child);
   await Promise.race([closed, sleep(PIPES_CLOSE_MS_MAX)]);
   running.delete(child);
@@ -89,11 +92,14 @@ function killGroup(child: ChildProcess): void {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch {
-    // No process of the group is left.
+    // The group has already exited.
   }
 }
 
-/** Returns a function that answers the text so far, its head cut where it is too long. */
+/**
+ * Collects the child's output, and returns a function that returns the text so far. Overlong output loses
+ * its beginning; events are never truncated.
+ */
 function collect(
   child: ChildProcess,
   descriptors: readonly number[],

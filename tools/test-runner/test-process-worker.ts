@@ -1,11 +1,11 @@
 /**
- * Entry of a test process: loads test files one after the other and runs their suites. A file is over when
- * the process would end. After a red one it does end.
+ * The entry point of a test process. It loads test files in turn and runs their suites. A file is finished
+ * when the event loop is empty. After a failed file, the process exits.
  *
  *     node test-process-worker.js /abs/path/of/x.test.js … 3>events
  *
- * Globals are set here and not by `--import`, because worker threads inherit the options of their process
- * and would each load them again.
+ * Globals are set here rather than with `--import`, because worker threads inherit the process's options
+ * and would each load that module again.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -17,17 +17,17 @@ import { beginFile, describe, observed } from './observed-uvu.ts';
 import { ASKS_WHAT_IS_OPEN, emitEvent, NEXT_FILE } from './test-events.ts';
 
 const files = process.argv.splice(2);
-/** Linux counts so, on whatever processor. */
+/** The unit of CPU times in /proc, on every Linux architecture. */
 const TICKS_A_SECOND = 100;
 const MAPPED_BYTES_MAX = 2 ** 30;
 
-// Most tests end so soon that optimizing their code takes longer than it saves: a quarter of the short run.
-// Later versions of Node have no such flag.
+// Delay optimization: most tests finish before it pays off, and it would cost a quarter of the short run.
+// Later versions of Node do not have this flag.
 if (process.env.LONG !== '1' && process.version.startsWith('v20.')) {
   setFlagsFromString('--interrupt-budget=1000000');
 }
 
-// uvu reads this once when it is loaded, and then leaves the start of the tests to us.
+// uvu reads UVU_DEFER once, on load, and then waits for us to start the tests.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 
 let used = { seconds: 0, cpuS: 0 };
@@ -42,7 +42,7 @@ process.on('uncaughtExceptionMonitor', (thrown: unknown, origin) => {
 });
 
 for (const file of files) {
-  // As if it had been started by itself: tests print the command that repeats them.
+  // Make the file look like the main script, because tests print the command that reruns them.
   process.argv[1] = file;
   beginFile();
   await load(file);
@@ -52,12 +52,13 @@ for (const file of files) {
   if (file === files.at(-1)) break;
   await once(process, 'beforeExit');
   if (process.exitCode) break;
-  // Linux starts no process for one that has mapped too much, and closed logs count until they are collected.
+  // Linux refuses to fork a process that has mapped too much memory, and closed logs stay mapped until they
+  // are collected.
   if (process.memoryUsage().arrayBuffers > MAPPED_BYTES_MAX) collectGarbage();
   endFile();
   emitEvent(NEXT_FILE);
   process.stdout.write(NEXT_FILE);
-  // Node says `beforeExit` again only if its event loop has had something to do.
+  // Node emits `beforeExit` again only if the event loop has done more work.
   await new Promise(setImmediate);
 }
 
@@ -81,18 +82,21 @@ async function load(path: string): Promise<void> {
   }
 }
 
-/** By require() where Node can do that: for a hundred modules it takes a fifth less time than import(). */
+/**
+ * Loads a module with require() if Node supports that for ES modules. For a hundred modules, it is a fifth
+ * faster than import().
+ */
 async function loadModule(path: string): Promise<void> {
   try {
     if ('require_module' in process.features) return createRequire(import.meta.url)(path);
   } catch (error) {
-    // A module of it awaits something while it loads.
+    // Fall back to import() if the module graph uses top-level await.
     if ((error as NodeJS.ErrnoException).code !== 'ERR_REQUIRE_ASYNC_MODULE') throw error;
   }
   await import(pathToFileURL(path).href);
 }
 
-/** Of this process, and on Linux of its children that have ended. */
+/** Returns the CPU time of this process and, on Linux, of its exited children. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6 + childrenSeconds();
@@ -100,7 +104,8 @@ function cpuSeconds(): number {
 
 function childrenSeconds(): number {
   try {
-    // After the name in brackets: state, then 12 numbers, then the children's user and system time in ticks.
+    // The fields after the parenthesized name are the state, 12 numbers, and the children's user and system
+    // time in ticks.
     const fields = readFileSync('/proc/self/stat', 'latin1')
       .replace(/^.*\) /s, '')
       .split(' ');

@@ -1,9 +1,9 @@
 /**
- * Lets test files import the observed uvu by its own name: Node looks for packages in `dist/node_modules`
- * first, and there is a stand-in. Outside of test processes it is uvu itself.
+ * Installs a stand-in for uvu in `dist/node_modules`, which Node searches first. In a test process, the
+ * stand-in exports the wrapper from observed-uvu.ts. Elsewhere it exports uvu unchanged.
  *
- * A module hook would do the same, but in a thread of its own, and each module that a test loads would
- * take the detour through that thread.
+ * A module hook could do the same, but hooks run in a separate thread, and every module that a test loads
+ * would pass through that thread.
  */
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -19,12 +19,12 @@ const FILES = {
     'export const { exec, suite, test } = globalThis.observeUvu?.(uvu) ?? uvu;\n',
 };
 
-/** `dist`: the folder of the compiled files. */
+/** @param dist The folder of the compiled files. */
 export function placeStandIn(dist: string): void {
   const packages = join(dist, 'node_modules');
   const place = join(packages, 'uvu');
   if (existsSync(place)) return;
-  // From above `dist`, where there is the real one alone.
+  // Resolve from the parent of `dist`, where only the real uvu is visible.
   const uvu = createRequire(join(dist, '..', 'package.json')).resolve('uvu');
   const draft = join(packages, `uvu-${process.pid}`);
   mkdirSync(draft, { recursive: true });
@@ -33,7 +33,7 @@ export function placeStandIn(dist: string): void {
   try {
     renameSync(draft, place);
   } catch (error) {
-    // Another runner has been faster.
+    // Another runner may have installed the stand-in first.
     rmSync(draft, { recursive: true });
     if (!existsSync(place)) throw error;
   }

@@ -1,13 +1,16 @@
 /**
- * Decides from the events of a test process and the way it ended whether its file is green.
+ * Decides whether a test file passed, based on its process's events and exit status.
  *
- * uvu alone calls several broken files green; here each of them is a problem with a sentence that
- * names the reason: a throwing `before` or `after`, a thrown value that is no Error, a forgotten
- * `.run()`, a file without tests, an exit in the middle, a process that does not end.
+ * uvu reports success for several kinds of broken file. Here each of them fails with a message that names
+ * the reason: a `before` or `after` hook that throws, a thrown non-Error, a missing `.run()`, a file
+ * without tests, an early exit, and a process that does not exit.
  */
 import type { TestEvent } from './test-events.ts';
 
-/** How the process ended. `isStuck`: it said nothing for `deadlineS` seconds, and the runner ended it. */
+/**
+ * How the process exited. `isStuck` means that it was silent for `deadlineS` seconds and the runner killed
+ * it.
+ */
 export interface ProcessEnd {
   readonly code: number | null;
   readonly signal: string | null;
@@ -17,15 +20,15 @@ export interface ProcessEnd {
 
 export interface Verdict {
   readonly passed: number;
-  /** At least one when there is any problem, whatever the tests did. */
+  /** At least 1 if there is any problem, even if every test passed. */
   readonly failed: number;
   readonly skipped: number;
-  /** One sentence each; empty exactly when the file is green. */
+  /** One message per problem. Empty if and only if the file passed. */
   readonly problems: readonly string[];
-  /** How long the file took, and what it used of the cores; 0 if it was killed. */
+  /** The file's elapsed time, followed by its CPU time. Both are 0 if the process was killed. */
   readonly seconds: number;
   readonly cpuS: number;
-  /** The test that took longest. */
+  /** The slowest test. */
   readonly slowest: { readonly name: string; readonly ms: number };
 }
 
@@ -36,7 +39,7 @@ interface SuiteState {
   started: number;
   passed: number;
   hookFailures: number;
-  /** Tests defined since the last `.run()`, which uvu will never see. */
+  /** The number of tests defined since the last `.run()`, which uvu will never run. */
   waitingForRun: number;
   runs: number;
 }
@@ -46,12 +49,12 @@ interface FileState {
   readonly problems: string[];
   running: string | undefined;
   finished: boolean;
-  /** What a stuck process has open, if it could say so. */
+  /** The active resources of a stuck process, if it reported them. */
   open: readonly string[] | undefined;
   seconds: number;
   cpuS: number;
   slowest: Verdict['slowest'];
-  /** Set once an event explained why the process ended early. */
+  /** True once an event has explained why the process exited early. */
   explained: boolean;
 }
 
@@ -71,7 +74,7 @@ export function judge(events: readonly TestEvent[], end: ProcessEnd): Verdict {
 
   const { suites, problems } = state;
   explainEnd(state, end);
-  // A process that died early leaves suites unrun for that reason alone.
+  // If the process died early, suites that never ran are not a separate problem.
   if (state.finished)
     suites.forEach((suite) => {
       explainSuite(suite, problems);
@@ -165,14 +168,14 @@ function newSuite(title: string): SuiteState {
 function explainEnd(state: FileState, end: ProcessEnd): void {
   const { problems, open } = state;
   const place = state.running ?? 'between tests';
-  // Node shows a thread only by its pipes, so the sentence names the usual suspects itself.
+  // Node lists a worker only by its pipes, so the message names the likely causes.
   const stillOpen = open && `a worker, timer or socket; active: ${open.join(', ') || 'unknown'}`;
   if (end.isStuck && state.finished) {
     const what = stillOpen ?? 'an endless loop';
     problems.push(`hung: all tests ended, but something kept the process alive (${what})`);
   } else if (end.isStuck) {
-    const what = stillOpen ?? 'it did not even answer: an endless loop, or a call that blocks';
-    problems.push(`hung: got no further for ${end.deadlineS} s, ${place} (${what})`);
+    const what = stillOpen ?? 'no reply: an endless loop or a blocking call';
+    problems.push(`hung: no progress for ${end.deadlineS} s, ${place} (${what})`);
   } else if (state.explained) {
     return;
   } else if (end.signal !== null) {
@@ -190,7 +193,7 @@ function explainSuite(suite: SuiteState, problems: string[]): void {
     return;
   }
   const unrun = suite.defined - suite.started;
-  // A throwing hook is reported by itself and explains the tests that never started.
+  // A hook failure is already reported, and explains why tests never started.
   if (unrun > 0 && suite.hookFailures === 0) {
     problems.push(`${unrun} tests of suite "${suite.title}" never started (an .only elsewhere?)`);
   }

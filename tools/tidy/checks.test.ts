@@ -1,4 +1,4 @@
-/** Each check over small trees: it accepts the good one and finds the offence in the bad one. */
+/** Runs each check on small trees: it must accept the good tree and find the violation in the bad tree. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
@@ -31,14 +31,14 @@ function tree(files: Record<string, string>): SourceTree {
   return new Map(Object.entries(files));
 }
 
-/** The places of the findings, as `path:line`. */
+/** Returns the locations of the findings as `path:line`. */
 function places(findings: Iterable<Finding>): string[] {
   return Array.from(findings, ({ path, line }) => `${path}:${line}`);
 }
 
 const checks = suite('tidy checks');
 
-checks('blanks comments and strings and keeps every line', () => {
+checks('blanks comments and strings, and preserves every line', () => {
   const text = [
     "a(); // it's",
     "b('c // d'); /* e",
@@ -71,11 +71,11 @@ checks('formats a finding as file:line: what, use instead', () => {
   const [finding] = checkAtomics(tree({ 'runtime/a.ts': '\nAtomics.load(words, 0);' }));
   assert.is(
     formatFinding(finding),
-    'runtime/a.ts:2: Atomics outside shared-memory/, use a verb of a shared-memory/ type',
+    'runtime/a.ts:2: Atomics outside shared-memory/, use a method of a shared-memory/ type',
   );
 });
 
-checks('finds an import against the direction, in tests too', () => {
+checks('finds an import from a higher layer, also in tests', () => {
   const files = {
     'shared-memory/a.ts': "import '../actors/b.ts';",
     'actors/b.ts': "import '../shared-memory/a.ts';",
@@ -94,7 +94,7 @@ checks('finds an import against the direction, in tests too', () => {
   ]);
 });
 
-checks('finds a source file outside the folders and an import of nothing', () => {
+checks('finds a source file outside the known folders, and an import of a missing file', () => {
   const files = { 'util/a.ts': '', 'other.ts': '', 'actors/b.ts': "import './c.ts';" };
   assert.equal(places(checkImportDirection(tree(files))), [
     'actors/b.ts:1',
@@ -103,7 +103,7 @@ checks('finds a source file outside the folders and an import of nothing', () =>
   ]);
 });
 
-checks('lets an example use the public face and nothing else', () => {
+checks('lets an example import only the public API', () => {
   const files = {
     'index.ts': '',
     'runtime/a.ts': '',
@@ -113,7 +113,7 @@ checks('lets an example use the public face and nothing else', () => {
   assert.equal(places(checkImportDirection(tree(files))), ['bench/c.ts:1', 'examples/b.ts:2']);
 });
 
-checks('lets an adapter use the library through the public face alone', () => {
+checks('lets an adapter import the library only through the public API', () => {
   const files = {
     'index.ts': "export * from './adapters/c.ts';",
     'runtime/a.ts': '',
@@ -124,7 +124,7 @@ checks('lets an adapter use the library through the public face alone', () => {
   assert.equal(places(checkImportDirection(tree(files))), ['adapters/b.ts:3', 'index.ts:1']);
 });
 
-checks('finds apparatus of tests in the product, and lets tests and bench/ use it', () => {
+checks('finds test helpers in production code, and allows them in tests and bench/', () => {
   const text = "import './testing/a.ts';";
   const files = {
     'actors/testing/a.ts': "import './b.ts';",
@@ -142,44 +142,47 @@ checks('finds apparatus of tests in the product, and lets tests and bench/ use i
   ]);
 });
 
-checks('finds a room that imports from a later one, and objects that reach past their file', () => {
-  const all = [
-    "import './own.ts';",
-    "import '../log/a.ts';",
-    "import '../recovery/a.ts';",
-    "import '../objects/views.ts';",
-    "import '../open.ts';",
-    "import '../../actors/a.ts';",
-  ].join('\n');
-  const objects = [
-    "import '../values/a.ts';",
-    "import '../history/a.ts';",
-    "import '../../log/a.ts';",
-  ].join('\n');
-  const files = {
-    'runtime/log/b.ts': all,
-    'runtime/recovery/b.ts': all,
-    'runtime/journal/b.ts': all,
-    'runtime/journal/b.test.ts': all,
-    'runtime/objects/playback/b.ts': objects,
-    'runtime/objects/records/log.ts': objects,
-    'runtime/open.ts': "import './objects/views.ts';",
-    'tango-objects/b.ts': all,
-  };
-  assert.equal(places(checkRooms(tree(files))), [
-    'runtime/journal/b.ts:5',
-    'runtime/log/b.ts:3',
-    'runtime/log/b.ts:4',
-    'runtime/log/b.ts:5',
-    'runtime/objects/playback/b.ts:2',
-    'runtime/objects/playback/b.ts:3',
-    'runtime/objects/records/log.ts:2',
-    'runtime/recovery/b.ts:4',
-    'runtime/recovery/b.ts:5',
-  ]);
-});
+checks(
+  'finds an import from a later runtime layer, and objects that bypass their log interface',
+  () => {
+    const all = [
+      "import './own.ts';",
+      "import '../log/a.ts';",
+      "import '../recovery/a.ts';",
+      "import '../objects/views.ts';",
+      "import '../open.ts';",
+      "import '../../actors/a.ts';",
+    ].join('\n');
+    const objects = [
+      "import '../values/a.ts';",
+      "import '../history/a.ts';",
+      "import '../../log/a.ts';",
+    ].join('\n');
+    const files = {
+      'runtime/log/b.ts': all,
+      'runtime/recovery/b.ts': all,
+      'runtime/journal/b.ts': all,
+      'runtime/journal/b.test.ts': all,
+      'runtime/objects/playback/b.ts': objects,
+      'runtime/objects/records/log.ts': objects,
+      'runtime/open.ts': "import './objects/views.ts';",
+      'tango-objects/b.ts': all,
+    };
+    assert.equal(places(checkRooms(tree(files))), [
+      'runtime/journal/b.ts:5',
+      'runtime/log/b.ts:3',
+      'runtime/log/b.ts:4',
+      'runtime/log/b.ts:5',
+      'runtime/objects/playback/b.ts:2',
+      'runtime/objects/playback/b.ts:3',
+      'runtime/objects/records/log.ts:2',
+      'runtime/recovery/b.ts:4',
+      'runtime/recovery/b.ts:5',
+    ]);
+  },
+);
 
-checks('finds circles of imports, types counted, and no fork that meets again', () => {
+checks('finds import cycles, including type-only cycles, and allows diamonds', () => {
   const fork = {
     'actors/a.ts': "import './b.ts';\nimport './c.ts';",
     'actors/b.ts': "import './d.ts';",
@@ -190,10 +193,7 @@ checks('finds circles of imports, types counted, and no fork that meets again', 
   const files = { ...fork, 'actors/d.ts': "\nimport type { A } from './a.ts';" };
   const [finding, ...others] = checkCircles(tree(files));
   assert.equal(others, []);
-  assert.is(
-    finding.what,
-    'a circle of imports: actors/a.ts → actors/b.ts → actors/d.ts → actors/a.ts',
-  );
+  assert.is(finding.what, 'an import cycle: actors/a.ts → actors/b.ts → actors/d.ts → actors/a.ts');
   assert.equal(places([finding]), ['actors/d.ts:2']);
 });
 
@@ -258,23 +258,26 @@ for (const line of AMBIENT) {
   });
 }
 
-checks('leaves a date alone that is given its time', () => {
+checks('allows a Date constructed from a given time', () => {
   const files = { 'actors/a.ts': 'new Date(5);\nnew Date(time);\nnew Date( );\nnew Date;' };
   const found = places(checkAmbientEffects(tree(files), new Set()));
   assert.equal(found, ['actors/a.ts:3', 'actors/a.ts:4']);
 });
 
-checks('leaves tests, workers, allowed files, bench/ and injected clocks alone', () => {
-  const all = AMBIENT.join('\n');
-  const files = {
-    'actors/a.test.ts': all,
-    'actors/a-worker.ts': all,
-    'actors/allowed.ts': all,
-    'bench/a.ts': all,
-    'runtime/a.ts': 'this.#clock.setTimeout(f, 1); clock.now(); x.performanceNow();',
-  };
-  assert.equal(places(checkAmbientEffects(tree(files), new Set(['actors/allowed.ts']))), []);
-});
+checks(
+  'allows ambient effects in tests, workers, listed files and bench/, and injected clocks',
+  () => {
+    const all = AMBIENT.join('\n');
+    const files = {
+      'actors/a.test.ts': all,
+      'actors/a-worker.ts': all,
+      'actors/allowed.ts': all,
+      'bench/a.ts': all,
+      'runtime/a.ts': 'this.#clock.setTimeout(f, 1); clock.now(); x.performanceNow();',
+    };
+    assert.equal(places(checkAmbientEffects(tree(files), new Set(['actors/allowed.ts']))), []);
+  },
+);
 
 checks('finds clock and timers in shared-memory/ outside the allowed files', () => {
   const files = {
@@ -305,7 +308,7 @@ checks('finds timers and clocks that a test framework may have replaced', () => 
   ]);
 });
 
-checks('finds a file that is too long, with more room for tests', () => {
+checks('finds a file that is too long, with a higher limit for tests', () => {
   const lines = (count: number): string => 'a();\n'.repeat(count);
   const files = {
     'actors/a.ts': lines(FILE_LINES_MAX),
@@ -346,7 +349,7 @@ for (const [name, head] of Object.entries(HEADS)) {
   });
 }
 
-checks('takes neither classes nor control statements for functions', () => {
+checks('does not mistake classes or control statements for functions', () => {
   const long = '    b();\n'.repeat(FUNCTION_LINES_MAX);
   const heads = [
     'export class A extends B {',
@@ -359,7 +362,7 @@ checks('takes neither classes nor control statements for functions', () => {
   }
 });
 
-checks('finds top-level awaits in the entries of threads', () => {
+checks('finds top-level await in worker entry points', () => {
   const files = {
     'runtime/one-worker.ts': 'const one = await attach(handle);\nif (port) await run();\n',
     'runtime/two-worker.ts': 'void run();\nasync function run() {\n  await attach(handle);\n}\n',
@@ -373,7 +376,7 @@ checks('finds top-level awaits in the entries of threads', () => {
   ]);
 });
 
-checks('finds marks of unfinished work and tests that hide others', () => {
+checks('finds markers of unfinished work, and skipped or exclusive tests', () => {
   const files = {
     'actors/a.ts': '// TODO: later\n/* FIXME */\n// XXX\nconst s = "XXXL";\nlist.skip(1);',
     'actors/a.test.ts': "test.only('b', f);\ntest.skip('c', f);",
@@ -388,7 +391,7 @@ checks('finds marks of unfinished work and tests that hide others', () => {
   ]);
 });
 
-checks('finds words that leave open which thread is meant, and lets texts mention them', () => {
+checks('finds vague words, and allows quoted mentions', () => {
   const words = ['no', 'any', 'some', 'every'].map((one) => `${one}body`);
   const files = {
     'actors/a.ts': `/** ${words.join('\n')} */`,
@@ -408,7 +411,7 @@ checks('finds a folder without a README', () => {
   assert.equal(places(checkReadmes(tree(files))), ['runtime/README.md:1']);
 });
 
-checks('finds a citation of a rule that is not there', () => {
+checks('finds a citation of a rule that does not exist', () => {
   const files = {
     'docs/internals/protocol.md': '# Rules\n\n## token\n\n## read-at-tail\n',
     'actors/a.ts': '// See protocol.md#token, #read-at-tail.',
@@ -417,7 +420,7 @@ checks('finds a citation of a rule that is not there', () => {
   assert.equal(places(checkCitedRules(tree(files))), ['actors/b.ts:2']);
 });
 
-checks('finds links that lead to no page, or to no heading', () => {
+checks('finds links to a missing page or heading', () => {
   const files = {
     'README.md': '[a](docs/a.md#one-thing) [b](docs/b.md) [c](https://example.org/c.md)\n[d](#d)',
     'docs/a.md': '# `One` thing!\n[up](../README.md)\n[two](#two)',

@@ -1,4 +1,4 @@
-/** Tidy checks over the graph of imports: direction, layout, circles, packages for tests only, dead files. */
+/** Checks on the import graph: direction, layering, cycles, test-only packages and unreachable files. */
 import { posix } from 'node:path';
 import {
   blank,
@@ -10,7 +10,9 @@ import {
   type SourceTree,
 } from './source-tree.ts';
 
-/** A folder imports from itself and from those before it. */
+/**
+ * The top-level folders in dependency order. A folder may import only from itself and from earlier folders.
+ */
 export const FOLDERS = [
   'common',
   'shared-memory',
@@ -23,14 +25,17 @@ export const FOLDERS = [
   'bench',
   'examples',
 ] as const;
-/** Programs as users write them: they know the public face alone. */
+/** Examples are written like user programs, so they may import only the public API. */
 const EXAMPLES = 'examples/';
-/** The build joins the library into index.js: any other import would load its classes a second time. */
+/**
+ * Adapters may import the library only through index.js. The build bundles the library into that file, so
+ * any other import would load a second copy of its classes.
+ */
 const ADAPTERS = 'adapters/';
 const INDEX = 'index.ts';
 const TIDY = 'tools/tidy/tidy.test.ts';
 const TEST_PACKAGES: ReadonlySet<string> = new Set(['@sinonjs', 'fast-check', 'tinypool', 'uvu']);
-/** Whose files only tests import. */
+/** The folders that may import test-only packages. */
 const TEST_FOLDERS: readonly string[] = [
   'adapters/testing/',
   'bench/',
@@ -52,21 +57,21 @@ export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
     const rank = rankOf(path);
     if (rank < 0) {
       const instead = `use one of ${FOLDERS.join(', ')}`;
-      yield { path, line: 1, what: 'a source file outside the folders', instead };
+      yield { path, line: 1, what: 'a source file outside the known folders', instead };
       continue;
     }
     for (const { specifier, line } of importsOf(textOf(tree, path))) {
       const target = resolve(path, specifier);
       if (target === undefined) continue;
       if (path.startsWith(EXAMPLES) && target !== INDEX) {
-        const instead = `use what ${INDEX} exports, as a user`;
+        const instead = `use only the exports of ${INDEX}, as a user would`;
         yield { path, line, what: `imports ${target} into an example`, instead };
       } else if (isAdapter(path) && target !== INDEX && !target.startsWith(ADAPTERS)) {
         const instead = `use what ${INDEX} exports`;
         yield { path, line, what: `imports ${target} into an adapter`, instead };
       } else if (rankOf(target) > rank || target === TIDY) {
-        const instead = `use only what lies to the left in ${FOLDERS.join(' ← ')}`;
-        yield { path, line, what: `imports ${target} against the direction`, instead };
+        const instead = `use only folders further left in ${FOLDERS.join(' ← ')}`;
+        yield { path, line, what: `imports ${target} from a higher layer`, instead };
       } else if (!tree.has(target)) {
         const instead = 'use the path of a source file, with .ts';
         yield { path, line, what: `imports ${target}, which does not exist`, instead };
@@ -75,7 +80,7 @@ export function* checkImportDirection(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-/** Whose files run in a user's process, but for tests and their apparatus. */
+/** The paths whose files run in a user's process, except for tests and test helpers. */
 const PRODUCT: ReadonlySet<string> = new Set([
   INDEX,
   'common',
@@ -94,7 +99,7 @@ function isProduct(path: string): boolean {
   return PRODUCT.has(path.split('/', 1)[0]) && !isTest(path) && !path.includes('/testing/');
 }
 
-/** What runs in a user's process takes nothing from what tests it. */
+/** Checks that production code imports no test helpers. */
 export function* checkTestingApart(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree).filter(isProduct)) {
     for (const { specifier, line } of importsOf(textOf(tree, path))) {
@@ -106,7 +111,10 @@ export function* checkTestingApart(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-/** The rooms of runtime/. A file imports from its own and from those before it. */
+/**
+ * The layers of runtime/ in dependency order. A file may import only from its own layer and from earlier
+ * layers.
+ */
 const ROOMS = [
   'runtime/log/',
   'runtime/recovery/',
@@ -129,10 +137,10 @@ const ROOMS = [
   'runtime/',
 ] as const;
 const OBJECTS = 'runtime/objects/';
-/** Names all that the objects need of the log. */
+/** The only file through which the object layers may import the rest of the runtime. */
 const OBJECTS_LOG = 'runtime/objects/records/log.ts';
 
-/** The rooms are in one order, and the objects know the rest of the runtime through one file. */
+/** Checks the layer order of runtime/, and that the object layers reach the rest only through OBJECTS_LOG. */
 export function* checkRooms(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree).filter(isProduct)) {
     if (!path.startsWith('runtime/')) continue;
@@ -144,25 +152,30 @@ export function* checkRooms(tree: SourceTree): Iterable<Finding> {
       if (isFromObjects && !target.startsWith(OBJECTS)) {
         yield { path, line, what, instead: `use ${OBJECTS_LOG}` };
       } else if (ROOMS.indexOf(roomOf(target)) > ROOMS.indexOf(roomOf(path))) {
-        yield { path, line, what, instead: 'use only the rooms before it (ROOMS)' };
+        yield {
+          path,
+          line,
+          what,
+          instead: 'use only earlier layers (see tools/tidy/import-checks.ts)',
+        };
       }
     }
   }
 }
 
 function roomOf(path: string): (typeof ROOMS)[number] {
-  // The innermost folder that is a room.
+  // Pick the innermost matching layer.
   const rooms = ROOMS.filter((room) => path.startsWith(room));
   return rooms.reduce((inner, room) => (room.length > inner.length ? room : inner));
 }
 
-/** Files that import each other, be it types alone, are one file in several pieces. */
+/** Finds import cycles, including type-only cycles. Files in a cycle are effectively one module. */
 export function checkCircles(tree: SourceTree): Finding[] {
   const imports = new Map<string, { target: string; line: number }[]>();
   for (const path of codePaths(tree)) {
     const targets = importsOf(textOf(tree, path)).flatMap(({ specifier, line }) => {
       const target = resolve(path, specifier);
-      // A module may name its own type.
+      // A module may import its own type.
       const isOther = target !== undefined && target !== path && tree.has(target);
       return isOther ? [{ target, line }] : [];
     });
@@ -176,8 +189,8 @@ export function checkCircles(tree: SourceTree): Finding[] {
     for (const { target, line } of imports.get(path) ?? []) {
       const from = way.indexOf(target);
       if (from >= 0) {
-        const what = `a circle of imports: ${[...way.slice(from), target].join(' → ')}`;
-        findings.push({ path, line, what, instead: 'use a file for what both need' });
+        const what = `an import cycle: ${[...way.slice(from), target].join(' → ')}`;
+        findings.push({ path, line, what, instead: 'use a separate file for the shared parts' });
       } else if (!left.has(target)) visit(target);
     }
     way.pop();
@@ -187,7 +200,7 @@ export function checkCircles(tree: SourceTree): Finding[] {
   return findings;
 }
 
-/** The public face holds no code of its own. */
+/** Checks that index.ts contains only re-exports. */
 export function checkIndex(tree: SourceTree): Finding[] {
   if (!tree.has(INDEX)) return [];
   const code = blank(textOf(tree, INDEX), 'comments');
@@ -208,12 +221,15 @@ export function* checkTestPackages(tree: SourceTree): Iterable<Finding> {
       const name = specifier.split('/', 1)[0];
       if (!TEST_PACKAGES.has(name)) continue;
       const instead = `use it in ${TEST_FOLDERS.join(', ')} or a *.test.ts file`;
-      yield { path, line, what: `imports ${name}, a package for tests`, instead };
+      yield { path, line, what: `imports ${name}, a test-only package`, instead };
     }
   }
 }
 
-/** A file that no entry reaches by imports is dead, even if another dead file imports it. */
+/**
+ * Finds files that no entry point reaches through imports, including files imported only by other dead
+ * files.
+ */
 export function checkDeadFiles(tree: SourceTree): Finding[] {
   const paths = codePaths(tree);
   const reached = new Set<string>();
@@ -226,7 +242,7 @@ export function checkDeadFiles(tree: SourceTree): Finding[] {
       if (target !== undefined && tree.has(target)) waiting.push(target);
     }
   }
-  const what = 'a dead file: no entry, worker, test or bench reaches it by imports';
+  const what = 'a dead file: no entry point, worker, test or benchmark imports it';
   return paths
     .filter((path) => !reached.has(path))
     .map((path) => ({ path, line: 1, what, instead: 'use it or delete it' }));
@@ -237,14 +253,14 @@ function isEntry(path: string): boolean {
   return isTest(path) || isWorker(path) || path.endsWith('.bench.ts');
 }
 
-/** -1 for a path that is in none of the places a source file may be in. */
+/** Returns the path's index in the dependency order, or -1 if it is outside the known folders. */
 function rankOf(path: string): number {
-  // The public face sees all the folders that a user needs; only those behind them may look at it.
+  // index.ts may import every library folder, and only cli/ and later folders may import index.ts.
   if (path === INDEX) return FOLDERS.indexOf('cli') - 0.5;
   return FOLDERS.findIndex((folder) => path.startsWith(`${folder}/`));
 }
 
-/** Undefined for a package. */
+/** Resolves a relative specifier to a path. Returns undefined for a package. */
 function resolve(path: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
   return posix.normalize(posix.join(posix.dirname(path), specifier));

@@ -1,11 +1,11 @@
-/** Tidy check over the links of the documentation. */
+/** Checks the links in the documentation. */
 import { posix } from 'node:path';
 import { type Finding, lineAt, type SourceTree } from './source-tree.ts';
 
 const LINK = /\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 const HEADING = /^#+ (.+)$/gm;
 
-/** A link leads to a page that exists, and to one of its headings. */
+/** Checks that every relative link to a Markdown page names an existing page and heading. */
 export function* checkLinks(tree: SourceTree): Iterable<Finding> {
   for (const [path, text] of tree) {
     if (!path.endsWith('.md')) continue;
@@ -15,13 +15,18 @@ export function* checkLinks(tree: SourceTree): Iterable<Finding> {
       if (!target.endsWith('.md')) continue;
       const page = tree.get(target);
       if (page !== undefined && (heading === undefined || anchorsOf(page).has(heading))) continue;
-      const what = `a link that leads nowhere: ${link.slice(1)}`;
-      yield { path, line: lineAt(text, match.index), what, instead: 'use one that does' };
+      const what = `a broken link: ${link.slice(1)}`;
+      yield {
+        path,
+        line: lineAt(text, match.index),
+        what,
+        instead: 'use an existing page and heading',
+      };
     }
   }
 }
 
-/** As GitHub makes them. */
+/** Returns the anchors of a page's headings, as GitHub generates them. */
 function anchorsOf(page: string): Set<string> {
   const headings = Array.from(page.matchAll(HEADING), ([, heading]) => heading);
   return new Set(

@@ -1,16 +1,16 @@
 /**
- * The source tree as the tidy checks see it: a map from path to text, and the same text without
- * its comments and strings, so that a check finds code and not talk about code.
+ * The input of the tidy checks: a map from path to text. This module also blanks out comments and strings,
+ * so that a check matches only code.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 
-/** Paths are relative to the root and written with `/`. */
+/** Paths are relative to the root, and use `/` as the separator. */
 export type SourceTree = ReadonlyMap<string, string>;
 
 export interface Finding {
   readonly path: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
   readonly what: string;
   readonly instead: string;
@@ -40,11 +40,11 @@ export function readSourceTree(root: string): SourceTree {
   return tree;
 }
 
-/** The closest folder above `start` that holds a file called `name` and is no build output. */
+/** Returns the nearest folder at or above `start` that contains a file called `name`. */
 export function findRoot(start: string, name = 'tsconfig.json'): string {
   for (let folder = start; ; folder = dirname(folder)) {
     if (readdirSync(folder).includes(name)) return folder;
-    if (folder === dirname(folder)) throw new Error(`no folder above ${start} holds ${name}`);
+    if (folder === dirname(folder)) throw new Error(`no folder above ${start} contains ${name}`);
   }
 }
 
@@ -64,7 +64,7 @@ export function codePaths(tree: SourceTree): string[] {
   return [...tree.keys()].filter((path) => path.endsWith('.ts')).sort();
 }
 
-/** The matches of a global pattern in the code, comments and strings left out. */
+/** Yields the matches of a global pattern in the code, ignoring comments and strings. */
 export function* matchesIn(
   text: string,
   pattern: RegExp,
@@ -79,23 +79,23 @@ export function lineAt(text: string, index: number): number {
   return line;
 }
 
-/** Not Buffer.from('…'). */
+/** The lookbehind excludes calls such as Buffer.from('…'). */
 const IMPORT = /(?<!\.)\b(?:from|import\s*\(?)\s*(['"])([^'"\n]+)\1/g;
 
-/** Static and dynamic imports, and re-exports. */
+/** Returns the static imports, dynamic imports and re-exports of a file. */
 export function importsOf(text: string): Import[] {
   const code = blank(text, 'comments and strings');
   const withStrings = blank(text, 'comments');
   const imports: Import[] = [];
   for (const match of withStrings.matchAll(IMPORT)) {
-    // The keyword may itself stand in a string; then it is blank in the code.
+    // A keyword inside a string is blank in `code`.
     if (code[match.index] === ' ') continue;
     imports.push({ specifier: match[2], line: lineAt(text, match.index) });
   }
   return imports;
 }
 
-/** Comments, strings of three kinds, and what is a regular expression unless it is a division. */
+/** Matches comments, the three kinds of string, and regular expressions. A division may match too. */
 const TOKEN = [
   /\/\/[^\n]*/,
   /\/\*[\s\S]*?\*\//,
@@ -108,9 +108,9 @@ const TOKEN = [
   .join('|');
 
 /**
- * Replaces comments, and if asked the contents of strings and regular expressions, by blanks; every
- * other character and every line stays in its place. It knows enough of the language for sources
- * that a formatter has seen.
+ * Replaces comments, and optionally the contents of strings and regular expressions, with spaces. All other
+ * characters and all lines keep their positions. This is not a full lexer, but it is sufficient for
+ * formatted sources.
  */
 export function blank(text: string, what: 'comments' | 'comments and strings'): string {
   const token = new RegExp(TOKEN, 'g');
@@ -121,7 +121,7 @@ export function blank(text: string, what: 'comments' | 'comments and strings'): 
     const start = match.index;
     const comment = found.startsWith('//') || found.startsWith('/*');
     if (!comment && found.startsWith('/') && !startsRegExp(text.slice(0, start))) {
-      // A division: go on behind the slash.
+      // This is a division, so continue after the slash.
       token.lastIndex = start + 1;
       continue;
     }
@@ -134,13 +134,16 @@ export function blank(text: string, what: 'comments' | 'comments and strings'): 
   return result + text.slice(copied);
 }
 
-/** A slash divides after a value and opens a regular expression after anything else. */
+/** A slash after a value is a division. Anywhere else, it starts a regular expression. */
 function startsRegExp(before: string): boolean {
   const end = before.trimEnd();
   return !/[\w$)\]]$/.test(end) || /\b(?:return|typeof|case|of|in)$/.test(end);
 }
 
-/** Code in `${…}` of a template stays code; one level is what the sources use. */
+/**
+ * Blanks a template literal except for its `${…}` expressions. One level of nesting is enough for these
+ * sources.
+ */
 function keepHoles(contents: string): string {
   return contents
     .split(/(\$\{[^{}]*\})/)

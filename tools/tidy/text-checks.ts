@@ -1,4 +1,6 @@
-/** Tidy checks over the text of each file: atomics, ambient effects, sizes, marks, READMEs. */
+/**
+ * Checks on the text of each file: atomics, ambient effects, sizes, leftover markers, wording and READMEs.
+ */
 import { FOLDERS } from './import-checks.ts';
 import {
   blank,
@@ -19,26 +21,26 @@ export const TEST_FILE_LINES_MAX = 700;
 export const LINE_COLUMNS_MAX = 110;
 export const FUNCTION_LINES_MAX = 80;
 
-/** Only shared-memory/ has atomics; all other code calls its verbs. */
+/** Checks that only shared-memory/ uses Atomics. All other code calls its methods. */
 export function* checkAtomics(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     if (path.startsWith('shared-memory/')) continue;
     for (const { line } of matchesIn(tree.get(path) ?? '', /\bAtomics\s*\./g)) {
       const what = 'Atomics outside shared-memory/';
-      yield { path, line, what, instead: 'use a verb of a shared-memory/ type' };
+      yield { path, line, what, instead: 'use a method of a shared-memory/ type' };
     }
   }
 }
 
-// A date that is given its time asks no clock.
+// `new Date(time)` does not read the clock.
 const CLOCK = /\bDate\.now\b|\bnew Date\b(?!\(\s*[^\s)])|\bperformance\.now\b|\bprocess\.hrtime\b/g;
-// A method of that name, as an injected clock may have, is no ambient timer.
+// A method with the same name, such as on an injected clock, is not a global timer.
 const TIMER = /(?<![\w$.#])(?:globalThis\.)?set(?:Timeout|Interval|Immediate)\b/g;
 const RANDOM = /\bMath\.random\b/g;
 
 /**
- * Clock, timers, random and files enter by constructor. `allowed` are the files that bind them to
- * the real ones; tests and worker entries may do so too.
+ * Checks that the clock, timers, randomness and the file system are injected through constructors. Tests,
+ * worker entry points and the `allowed` files may use the real ones.
  */
 export function* checkAmbientEffects(
   tree: SourceTree,
@@ -50,8 +52,8 @@ export function* checkAmbientEffects(
     if (isTest(path) || isWorker(path) || allowed.has(path)) continue;
     const text = tree.get(path) ?? '';
     const isLow = folder === 'shared-memory';
-    const rest = 'idle.ts, the only place where a thread rests';
-    const given = 'that the constructor was given';
+    const rest = 'idle.ts, the only place where a thread sleeps';
+    const given = 'passed to the constructor';
     const forbidden: [RegExp, string][] = [
       [CLOCK, isLow ? rest : `the clock ${given}`],
       [TIMER, isLow ? rest : `the timers ${given}`],
@@ -65,7 +67,7 @@ export function* checkAmbientEffects(
     if (isLow) continue;
     for (const { specifier, line } of importsOf(text)) {
       if (!/^(?:node:)?fs(?:\/|$)/.test(specifier)) continue;
-      const instead = 'use the storage that the constructor was given';
+      const instead = 'use the storage passed to the constructor';
       yield { path, line, what: `ambient ${specifier}`, instead };
     }
   }
@@ -76,7 +78,10 @@ const FAKED =
   /(?<![\w$.#])((?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask|performance)\b/g;
 const NEVER_REAL = /\bprocess\.(?:nextTick|hrtime)\b|\bAbortSignal\.timeout\b/g;
 
-/** What test frameworks replace is taken from one module, which they do not reach. */
+/**
+ * Checks that timers and clocks are imported from real-time.ts, where a test framework's fakes cannot
+ * replace them.
+ */
 export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     const folder = path.split('/', 1)[0];
@@ -97,8 +102,8 @@ export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
       yield {
         path,
         line,
-        what: `${name}, which tests replace`,
-        instead: `use what ${REAL_TIME} has`,
+        what: `${name}, which fake timers replace`,
+        instead: `use the export of ${REAL_TIME}`,
       };
     }
   }
@@ -129,8 +134,8 @@ const CONTROL = /^\s*(?:\} )?(?:if|else|for|while|do|switch|try|catch|finally|cl
 const FUNCTION_HEAD = /\bfunction\b.*\{$|=> \{$|^\s*(?!\})[\w #*<>,[\]]*\(.*\{$|^\s*\).*\{$/;
 
 /**
- * By indentation, as a formatter leaves it: a function goes from the line that opens its body to
- * the first later line of the same indentation that starts with a brace.
+ * Finds overlong functions by their indentation in formatted code. A function extends from the line that
+ * opens its body to the next line with the same indentation that starts with a closing brace.
  */
 function longFunctions(code: string): { line: number; length: number }[] {
   const lines = code.split('\n');
@@ -139,7 +144,7 @@ function longFunctions(code: string): { line: number; length: number }[] {
     if (!FUNCTION_HEAD.test(head) || CONTROL.test(head)) return;
     const indent = indentOf(head);
     if (head.trimStart().startsWith(')')) {
-      // The end of a head of several lines: is it that of an `if (` or of a function?
+      // This line ends a multi-line header, which may belong to a control statement rather than a function.
       const opening = lines
         .slice(0, start)
         .findLast((line) => line.trim() && indentOf(line) === indent);
@@ -157,46 +162,46 @@ function indentOf(line: string): number {
   return line.length - line.trimStart().length;
 }
 
-/** Marks of unfinished work, and tests that keep others from running. */
+/** Finds markers of unfinished work, and tests that are skipped or exclude other tests. */
 export function* checkMarks(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
-    // Only these two have a reason to spell the marks out.
+    // The tidy checks and their tests have to spell out the markers.
     if (path.startsWith('tools/tidy/')) continue;
     const text = tree.get(path) ?? '';
     for (const match of text.matchAll(/\b(?:TODO|FIXME|XXX)\b/g)) {
       const line = lineAt(text, match.index);
-      const instead = 'use a sentence on how things are, or do it';
-      yield { path, line, what: `the mark ${match[0]}`, instead };
+      const instead = 'use a comment on the current behaviour, or finish the work';
+      yield { path, line, what: `the marker ${match[0]}`, instead };
     }
     if (!isTest(path)) continue;
     for (const { match, line } of matchesIn(text, /\.(?:only|skip)\(/g)) {
-      const what = `a test that is hidden or hides others: ${match[0]})`;
+      const what = `a skipped or exclusive test: ${match[0]})`;
       yield { path, line, what, instead: 'use a plain test' };
     }
   }
 }
 
 /**
- * A thread that is terminated just when a module with a top-level await begins takes the whole process
- * along (V8 11.3 of Node 20: `Check failed: (location_) != nullptr` in ExecuteAsyncModule).
+ * Forbids top-level await in worker entry points. Terminating a thread just as such a module starts crashes
+ * the whole process (V8 11.3 in Node 20: `Check failed: (location_) != nullptr` in ExecuteAsyncModule).
  */
 export function* checkThreadEntries(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
-    // Entries of child processes, which are not terminated as threads are.
+    // These files start child processes, which are not terminated the way threads are.
     if (!/-worker\.ts$/.test(path) || path.startsWith('tools/test-runner/')) continue;
     for (const { line } of matchesIn(
       tree.get(path) ?? '',
       /^(?!async |export async )\S.*\bawait\b/gm,
     )) {
-      const what = 'a top-level await in the entry of a thread';
-      yield { path, line, what, instead: 'use an async function that is called' };
+      const what = 'a top-level await in a worker entry point';
+      yield { path, line, what, instead: 'use an async function and call it' };
     }
   }
 }
 
 const RULES = 'docs/internals/protocol.md';
 
-/** A comment that cites a rule of the protocol, as `protocol.md#token, #trim`, names one that is there. */
+/** Checks that every protocol rule that a comment cites, as in `protocol.md#token, #trim`, exists. */
 export function* checkCitedRules(tree: SourceTree): Iterable<Finding> {
   const headings = (tree.get(RULES) ?? '').matchAll(/^## (.+)$/gm);
   const rules = new Set(Array.from(headings, ([, heading]) => heading));
@@ -219,13 +224,14 @@ export function* checkCitedRules(tree: SourceTree): Iterable<Finding> {
   }
 }
 
-/** Words that leave open which thread, process or caller is meant. */
+/** Words that leave unclear which thread, process or caller is meant. */
 const VAGUE =
   /(?<!")\b(?:(?:no|any|some|every)body|who(?:ever)|those[\s*/]+who|who[\s*/]+asks)\b/gi;
 
 /**
- * Sources, tests and docs name the one that they mean. A word in double quotes is only mentioned. `where`:
- * folders and files; `except`: paths that are not looked at.
+ * Finds vague words in sources, tests and docs. A word in double quotes is a mention, and is allowed.
+ *
+ * @param except Matches the paths to skip.
  */
 export function* checkWords(tree: SourceTree, except: RegExp): Iterable<Finding> {
   for (const [path, text] of tree) {
@@ -238,7 +244,7 @@ export function* checkWords(tree: SourceTree, except: RegExp): Iterable<Finding>
   }
 }
 
-/** A folder's README says what belongs there. */
+/** Checks that every top-level folder has a README. */
 export function checkReadmes(tree: SourceTree): Finding[] {
   const paths = codePaths(tree);
   return FOLDERS.filter(
@@ -248,6 +254,6 @@ export function checkReadmes(tree: SourceTree): Finding[] {
     path: `${folder}/README.md`,
     line: 1,
     what: `${folder}/ has no README.md`,
-    instead: 'use one that says what belongs there',
+    instead: 'use a README to describe what belongs there',
   }));
 }

@@ -1,6 +1,6 @@
 /**
- * STYLE.md as a test: reads the source tree once and lists every offence as
- * `file:line: what, use instead`. The checks, with tests of their own, are in tools/tidy/.
+ * Enforces STYLE.md. It reads the source tree once, and lists every violation as `file:line: what, use
+ * instead`. checks.test.ts tests the checks themselves.
  */
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,44 +29,44 @@ import {
   checkWords,
 } from './text-checks.ts';
 
-/** The files that bind clock, timers, random and storage to the real ones; each needs a reason. */
+/** The files that may use the real clock, timers, randomness and file system. Each needs a reason. */
 const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
-  // The host gives its actors the clock and the timers.
+  // The host provides the clock and the timers to its actors.
   'actors/actor-host.ts',
   // Starting and stopping threads is a handshake with a deadline.
   'actors/actor-system.ts',
-  // Lets the answer to stop() leave before the port is closed; tells how busy the loop was.
+  // Sends the reply to stop() before closing the port, and reports event-loop utilization.
   'actors/actor-thread.ts',
-  // Threads that attach in a crowd try again a moment later.
+  // Threads that attach at the same time retry after a delay.
   'actors/registrar.ts',
-  // Sockets may be files, which a process that ended abruptly has left.
+  // Removes socket files left by a process that crashed.
   'actors/local-socket.ts',
   'actors/start-thread.ts',
-  // A monitor that is not there yet is connected to a moment later.
+  // Retries the connection to a monitor that has not started yet.
   'actors/watch.ts',
-  // A budget for the whole run of many seeds; no seed sees it.
+  // Enforces a time budget for a run of many seeds. The seeds never see this clock.
   'actors/testing/simulation/simulate-seeds.ts',
   // Copies the compiled sources, for tests.
   'runtime/testing/simulation/mutant-copy.ts',
-  // Notices threads whose event loop stands.
+  // Detects threads whose event loop is blocked.
   'runtime/objects/playback/follower.ts',
   'runtime/objects/sessions/sessions.ts',
-  // Polls the tail while a program reads the memory figures.
+  // Polls the tail while a program reads the memory statistics.
   'runtime/stats/state-sizes.ts',
-  // A live iteration looks at the tail again after a while.
+  // A live iteration polls the tail.
   'runtime/log/abort.ts',
-  // Looks now and then whether a program has anything else to do.
+  // Periodically checks whether the program has other work.
   'runtime/log/endless-waits.ts',
-  // Lock a directory, and look who has it.
+  // Lock a directory, and identify its holder.
   'runtime/journal/directory-holder.ts',
   'runtime/journal/directory-lock.ts',
   'runtime/journal/folder-lock.ts',
   'runtime/journal/system-lock.ts',
-  // Puts the real clock, random and storage into the runtime.
+  // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
   'runtime/log/closing.ts',
   'runtime/testing/in-thread-log.ts',
-  // Keeps a journal in files.
+  // Stores a journal in files.
   'runtime/journal/disk-folder.ts',
   'runtime/journal/disk-store.ts',
   'runtime/journal/store-directory.ts',
@@ -75,23 +75,23 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'tango-objects/testing/contract/places.ts',
   // Waits for replies until a deadline.
   'runtime/log/mailbox-link.ts',
-  // A dead thread's actors have a moment to move.
+  // Waits briefly for a dead thread's actors to move.
   'runtime/recovery/supervision.ts',
   // Waits for the members of an etcd cluster until a deadline, and reads certificates.
   'runtime/cluster/etcd/etcd-client.ts',
   'runtime/cluster/etcd/etcd-options.ts',
   'runtime/cluster/etcd/grpc-connection.ts',
   'actors/conditions.ts',
-  // Gives the event loop turns while it checks an open log.
+  // Yields to the event loop while it checks an open log.
   'runtime/testing/simulation/log-scan.ts',
-  // Give tests a cluster.
+  // Provide clusters for tests.
   'runtime/cluster/testing/certificates.ts',
   'runtime/cluster/testing/cluster-contract.ts',
   'runtime/cluster/testing/etcd-cluster.ts',
   'runtime/cluster/testing/memory-cluster.ts',
   // Times tasks.
   'tango-objects/pool/tango-pool.ts',
-  // Jobs are due by the clock of the thread that adds or takes them.
+  // Jobs become due by the clock of the thread that adds or takes them.
   'runtime/objects/changes/timekeeper.ts',
   'tango-objects/jobs/job-shutdown.ts',
   'tango-objects/jobs/job-workers.ts',
@@ -100,18 +100,18 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'tango-objects/jobs/job-retries.ts',
   'tango-objects/jobs/running-jobs.ts',
   'tango-objects/jobs/thread-slots.ts',
-  // Nodes have the time of who creates and sets them.
+  // Nodes record the time of the thread that creates or sets them.
   'tango-objects/namespace/node-changes.ts',
-  // Keeps them real in tests that replace them.
+  // Captures the real timers before a test framework can replace them.
   'shared-memory/real-time.ts',
-  // A thread rests here and nowhere else.
+  // The only place where a thread sleeps.
   'shared-memory/idle.ts',
-  // Give tests their deadlines.
+  // Provide deadlines for tests.
   'shared-memory/testing/patience.ts',
   'shared-memory/testing/within.ts',
 ]);
 
-/** Texts and results with names that are released. */
+/** Files with released texts or result names, which cannot be reworded. */
 const MAY_BE_VAGUE =
   /^tools\/released\/|^bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\./;
 
@@ -131,33 +131,35 @@ tidy('found the source tree', () => {
   assert.ok(tree.has('tools/tidy/tidy.test.ts'), root);
 });
 
-tidy('each folder imports only from those to its left', () => none(checkImportDirection(tree)));
+tidy('each folder imports only from lower layers', () => none(checkImportDirection(tree)));
 
-tidy('the product takes nothing from testing/', () => none(checkTestingApart(tree)));
+tidy('production code imports nothing from testing/', () => none(checkTestingApart(tree)));
 
-tidy('the rooms of the runtime import in one direction', () => none(checkRooms(tree)));
+tidy('the layers of the runtime import in one direction', () => none(checkRooms(tree)));
 
-tidy('no files import each other in a circle', () => none(checkCircles(tree)));
+tidy('there are no import cycles', () => none(checkCircles(tree)));
 
-tidy('index.ts re-exports and nothing else', () => none(checkIndex(tree)));
+tidy('index.ts contains only re-exports', () => none(checkIndex(tree)));
 
-tidy('packages for tests stay in tests and bench/', () => none(checkTestPackages(tree)));
+tidy('test-only packages are used only by tests and tools', () => none(checkTestPackages(tree)));
 
-tidy('every source file is reached from an entry', () => none(checkDeadFiles(tree)));
+tidy('every source file is reachable from an entry point', () => none(checkDeadFiles(tree)));
 
 tidy('Atomics appears only in shared-memory/', () => none(checkAtomics(tree)));
 
-tidy('clock, timers, random and files enter by constructor', () => {
+tidy('clock, timers, randomness and files are injected', () => {
   none(checkAmbientEffects(tree, MAY_USE_AMBIENT_EFFECTS));
 });
 
-tidy('what waits goes on under fake timers', () => none(checkRealTime(tree)));
+tidy('library timers keep working under fake timers', () => none(checkRealTime(tree)));
 
-tidy('threads begin with no top-level await', () => none(checkThreadEntries(tree)));
+tidy('worker entry points have no top-level await', () => none(checkThreadEntries(tree)));
 
-tidy('files, lines and functions keep to their sizes', () => none(checkSizes(tree)));
+tidy('files, lines and functions are within their size limits', () => none(checkSizes(tree)));
 
-tidy('no mark of unfinished work, no test that hides others', () => none(checkMarks(tree)));
+tidy('there are no markers of unfinished work, and no skipped or exclusive tests', () =>
+  none(checkMarks(tree)),
+);
 
 tidy('comments cite rules that exist', () => none(checkCitedRules(tree)));
 
@@ -165,7 +167,7 @@ tidy('texts name the thread or caller that they mean', () => {
   none(checkWords(tree, MAY_BE_VAGUE));
 });
 
-tidy('links lead somewhere', () => none(checkLinks(tree)));
+tidy('links point to existing pages and headings', () => none(checkLinks(tree)));
 
 tidy('each folder has a README', () => none(checkReadmes(tree)));
 

@@ -1,6 +1,6 @@
 /**
- * A log, threads that append to it and play it, and a verification of everything they were told. A round ends
- * when the time is up, when the log is nearly full, or on a signal.
+ * The `log` workload: threads append to a log and play it back, and every acknowledged append is verified.
+ * A round ends when the time is up, when the log is nearly full, or on a signal.
  */
 import { extname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -27,11 +27,11 @@ import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.t
 
 type LogRunOptions = RunOptions & LogWorkload;
 
-/** Named once, so that it is right both in source and in dist. */
+/** Uses this module's own extension, so that the URL is correct both in the sources and in dist. */
 const ENTRY = new URL(`./log-load-worker${extname(import.meta.url)}`, import.meta.url);
 /** A round ends when a unit is this full. */
 const FULL_ENOUGH = 0.6;
-/** How long the units have to reclaim what was trimmed. */
+/** How long the units may take to reclaim trimmed space. */
 const RECLAIM_MS_MAX = 5000;
 
 /** Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. */
@@ -51,12 +51,12 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
   readonly #incarnations = new Map<number, number>();
   readonly #appendRate = new RateMeter();
   readonly #playRate = new RateMeter();
-  /** What each thread was told about its appends of this round. */
+  /** Each thread's acknowledged appends in this round. */
   #appended: readonly Appended[] = [];
-  /** Everything below it is verified. */
+  /** All positions below this one are verified. */
   #verifiedTo = 0;
   #verified = 0;
-  /** Entries that the log wrote for itself. */
+  /** The number of system entries, which the log wrote itself. */
   #own = 0;
 
   constructor(tango: Tango, options: LogRunOptions, stop: AbortSignal) {
@@ -100,9 +100,9 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
     this.time.begin();
     const loading = this.threads.askAll((control) => control.load());
     const all = Promise.all(loading);
-    // It may fail while the others are told to pause.
+    // Prevents an unhandled rejection if a thread fails while the other threads are being paused.
     all.catch(() => {});
-    // A thread that finds the log full, or has failed, ends the round for all.
+    // The round ends for all threads as soon as one thread fails or finds the log full.
     let ended = false;
     const onEnd = (): void => {
       ended = true;
@@ -112,13 +112,13 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
       this.faults.look(this.time.elapsedMs);
       return ended || this.fullness() >= FULL_ENOUGH;
     });
-    // The error of a thread that failed is reported through `all`.
+    // A thread's failure is reported through `all`.
     await this.threads.pause().catch(() => {});
     this.#appended = await all;
     this.time.end();
   }
 
-  /** Checks [verifiedTo, tail). */
+  /** Verifies the positions [verifiedTo, tail). */
   protected async verify(): Promise<void> {
     const played = await Promise.all(this.threads.askAll((control) => control.catchUp()));
     const { log } = this.tango;
@@ -148,7 +148,7 @@ class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
       });
     while (!isReclaimed()) {
       if (performance.now() > deadline) {
-        throw new Error(`the units did not reclaim what was trimmed within ${RECLAIM_MS_MAX} ms`);
+        throw new Error(`the units did not reclaim the trimmed space within ${RECLAIM_MS_MAX} ms`);
       }
       await setTimeout(1);
     }

@@ -1,4 +1,4 @@
-/** Entry of a load thread of `tangolog run --workload log`. */
+/** The entry point of a load thread of `tangolog run --workload log`. */
 import { serveLoad } from '../serve-load.ts';
 import { COUNTER_NAMES, LogLoad, type LogWorkload } from './log-load.ts';
 

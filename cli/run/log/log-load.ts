@@ -1,60 +1,60 @@
 /**
- * What a thread of `tangolog run --workload log` does: appends entries to its own stream and to shared
- * ones, and plays streams back while others write.
+ * One thread's load in `tangolog run --workload log`. The thread appends entries to its own stream and to
+ * shared streams, and plays streams back while other threads write.
  *
- * An entry's bytes and streams follow from (thread, sequence), so a reader knows what they should be.
+ * An entry's bytes and streams are derived from (thread, sequence), so any reader can verify them.
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { StreamCursor, TangoError } from '../../../index.ts';
 import { Load, type LoadParts, type RunThreadControl } from '../serve-load.ts';
 
-/** What every thread must agree on; structured-cloneable. */
+/** The parameters shared by all threads. Must be structured-cloneable. */
 export interface LogWorkload {
   readonly threads: number;
   readonly entryBytes: number;
-  /** How many appends a thread keeps under way. */
+  /** The number of appends that each thread keeps in flight. */
   readonly window: number;
   readonly sharedStreams: number;
 }
 
-/** The smallest payload: it contains the thread and the sequence. */
+/** The smallest payload that holds the thread and sequence numbers. */
 export const ENTRY_BYTES_MIN = 16;
 export const COUNTER_NAMES = ['appended', 'played'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type LogLoadParts = LoadParts<LogWorkload, CounterName>;
 
 const FIRST_SHARED_STREAM = 1000;
-/** How many entries a player takes before its thread goes on appending. */
+/** How many entries a player reads before it yields to the thread's appends. */
 const PLAY_BATCH = 64;
-/** How long a player rests if there is nothing new. */
+/** How long playback sleeps if there are no new entries. */
 const PLAY_PAUSE_MS = 1;
 
-/** What one thread has appended in a round. */
+/** One thread's appends in one round. */
 export interface Appended {
-  /** The number of the first append in the round; the thread's very first one has number 1. */
+  /** The sequence number of the round's first append. A thread's sequence numbers start at 1. */
   readonly first: number;
-  /** Positions of the acknowledged appends; NOT_APPENDED for those that the full log refused. */
+  /** The position of each append, or NOT_APPENDED if the append was rejected because the log was full. */
   readonly positions: Float64Array;
 }
 
 export const NOT_APPENDED = -1;
 
-/** What one thread has played of one stream in a round. */
+/** A summary of one thread's playback of one stream in one round. */
 export interface Played {
   readonly stream: number;
   readonly count: number;
-  /** A digest of the positions in the order in which they were played: see `digestOf`. */
+  /** A digest of the positions in playback order. See `digestOf`. */
   readonly digest: number;
 }
 
-/** Each thread has a stream of its own, with its number; all write to the shared ones. */
+/** Returns all stream ids: one per thread, equal to the thread's number, followed by the shared streams. */
 export function streamsOfRun({ threads, sharedStreams }: LogWorkload): number[] {
   const own = Array.from({ length: threads }, (_, thread) => thread);
   const shared = Array.from({ length: sharedStreams }, (_, i) => FIRST_SHARED_STREAM + i);
   return [...own, ...shared];
 }
 
-/** The streams of an entry: none, its thread's own, a shared one, or several. */
+/** Returns the streams of an entry: none, the thread's own stream, a shared stream, or several. */
 export function streamsOf(workload: LogWorkload, thread: number, sequence: number): number[] {
   const { sharedStreams } = workload;
   const kind = sequence % 8;
@@ -68,7 +68,7 @@ export function streamsOf(workload: LogWorkload, thread: number, sequence: numbe
   return next === shared ? [shared, thread] : [next, thread, shared];
 }
 
-/** Makes payloads, one at a time, in a buffer of its own. */
+/** Generates deterministic payloads in a reusable buffer. */
 export class Payloads {
   readonly #words: Uint32Array;
   readonly #bytes: Uint8Array;
@@ -78,7 +78,7 @@ export class Payloads {
     this.#bytes = new Uint8Array(this.#words.buffer, 0, entryBytes);
   }
 
-  /** Valid until the next call. */
+  /** Returns the payload of an append. The bytes are valid until the next call. */
   make(thread: number, sequence: number): Uint8Array {
     const words = this.#words;
     words[0] = thread;
@@ -95,7 +95,7 @@ export class Payloads {
   }
 }
 
-/** The thread and sequence in a payload. */
+/** Reads the thread and sequence numbers from a payload. */
 export function identityOf(payload: Uint8Array): { thread: number; sequence: number } {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
   const sequence = view.getUint32(4, true) + view.getUint32(8, true) * 2 ** 32;
@@ -112,10 +112,10 @@ function mix(thread: number, sequence: number): number {
   return hash ^ (hash >>> 13);
 }
 
-/** What the main thread can ask. */
+/** The methods that the main thread can call. */
 export type LogLoadControl = RunThreadControl & Pick<LogLoad, 'load' | 'catchUp'>;
 
-/** The load of one thread. Driven by the main thread in rounds: load, pause, catchUp. */
+/** One thread's load. In each round, the main thread calls `load`, `pause` and `catchUp`. */
 export class LogLoad extends Load<LogWorkload, CounterName> {
   readonly #payloads: Payloads;
   readonly #players: readonly StreamPlayer[];
@@ -126,7 +126,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     super(parts);
     this.#payloads = new Payloads(parts.workload.entryBytes);
     const { workload, thread } = parts;
-    // Each stream is played by one thread, which is not its only writer.
+    // Each stream is played by exactly one thread. A thread's own stream is played by the next thread.
     const played = streamsOfRun(workload).filter((stream, i) => {
       const player = stream < FIRST_SHARED_STREAM ? stream + 1 : i;
       return player % workload.threads === thread;
@@ -134,7 +134,9 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     this.#players = played.map((stream) => new StreamPlayer(stream, parts));
   }
 
-  /** Appends and plays until pause() or until the log is full. When it resolves, no append is under way. */
+  /**
+   * Appends and plays until pause() is called or the log is full. No append is in flight when it resolves.
+   */
   async load(): Promise<Appended> {
     const first = this.#sequence;
     this.#positions = [];
@@ -146,7 +148,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     return { first, positions: Float64Array.from(this.#positions) };
   }
 
-  /** Plays every stream to the tail, while no thread appends. Forgets the round. */
+  /** Plays every stream to the tail and resets the players for the next round. No thread may be appending. */
   async catchUp(): Promise<Played[]> {
     const played: Played[] = [];
     for (const player of this.#players) {
@@ -158,7 +160,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
     return played;
   }
 
-  /** Makes one append after the other: `window` of these loops are under way. */
+  /** Appends sequentially. `window` of these loops run concurrently. */
   async #appendOn(first: number): Promise<void> {
     const { tango, workload, thread, counters } = this.parts;
     const appended = counters.index('appended');
@@ -171,7 +173,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
         const payload = this.#payloads.make(thread, sequence);
         this.#positions[sequence - first] = await tango.log.append(payload, { streams });
       } catch (error) {
-        // The append was refused. The main thread makes room.
+        // If the log is full, end the round so that the main thread can trim it.
         if ((error as TangoError).code !== 'ERR_LOG_FULL') throw error;
         return this.pause();
       }
@@ -197,7 +199,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
   }
 }
 
-/** Plays one stream and checks the bytes of its entries. verify.ts checks which ones there were. */
+/** Plays one stream and checks each entry's bytes. verify.ts checks that the set of entries is correct. */
 class StreamPlayer {
   readonly #stream: number;
   readonly #cursor: StreamCursor;
@@ -219,10 +221,10 @@ class StreamPlayer {
     await this.#cursor.sync();
   }
 
-  /** Plays up to `count` of the known entries; resolves to how many there were. */
+  /** Plays up to `count` entries from the last sync, and resolves to the number played. */
   async playSome(count: number): Promise<number> {
     for (let played = 0; played < count; played++) {
-      // Not the blocking version: while the writer of the next entry is still busy, this thread can append.
+      // The async variant lets this thread append while the next entry is still being written.
       const entry = await this.#cursor.readnext();
       if (entry?.kind !== 'data') return played;
       const { position, payload } = entry;

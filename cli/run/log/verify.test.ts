@@ -26,7 +26,7 @@ interface Sample {
   readonly streams: Map<number, number[]>;
 }
 
-/** A small log as thread 0 of a run leaves it; every test spoils its own. */
+/** Creates a small log as thread 0 of a run would write it. Each test corrupts its own copy. */
 async function withSample(body: (sample: Sample) => Promise<void>): Promise<void> {
   const sizes = { logBytes: 256 * 1024, entryBytesMax: 64, attachMax: 2 };
   await using tango = await openLight(OwnTango, sizes);
@@ -50,7 +50,7 @@ function expectedOf(positions: Float64Array, to = ENTRIES): ExpectedEntries {
 
 type TangoParts = ConstructorParameters<typeof TangoOfObjects>[0];
 
-/** A log whose client can append entries of the log's own, as the housekeeper does. */
+/** A log that can append system entries, as the housekeeper does. */
 class OwnTango extends TangoOfObjects {
   readonly #link: TangoParts['link'];
 
@@ -80,7 +80,7 @@ async function differenceOf(check: () => unknown): Promise<Difference> {
 
 const verify = suite('verify');
 
-verify('accepts a log as it was written', () =>
+verify('accepts an intact log', () =>
   withSample(async ({ tango, memory, expected, streams }) => {
     const checked = await checkReplicas(memory, tango.log.projection(), expected);
     assert.is(checked, 0);
@@ -151,7 +151,7 @@ verify('finds an acknowledged entry that one replica lacks', () =>
   }),
 );
 
-verify('finds an acknowledged entry that a full scan does not meet', () =>
+verify('finds an acknowledged entry that a full scan misses', () =>
   withSample(async ({ tango, expected }) => {
     await tango.log.trim(150);
     const difference = await differenceOf(() => scanLog(tango.log, expected, new Map()));
@@ -161,7 +161,7 @@ verify('finds an acknowledged entry that a full scan does not meet', () =>
   }),
 );
 
-verify('finds an entry that no writer was told of, by a scan and on each replica', () =>
+verify('finds an unacknowledged entry, in a scan and on each replica', () =>
   withSample(async ({ tango, memory, positions }) => {
     const without = positions.slice();
     without[40] = -1;
@@ -186,7 +186,7 @@ verify('finds an undecided position', () =>
   }),
 );
 
-verify("accepts the log's own entries, and finds one that is not alike on all replicas", () =>
+verify('accepts system entries, and finds one that differs between replicas', () =>
   withSample(async (sample) => {
     const { tango, memory, positions } = sample;
     const position = await tango.appendOwn();
@@ -207,7 +207,7 @@ verify("accepts the log's own entries, and finds one that is not alike on all re
   }),
 );
 
-verify('looks at every replica of every range, also at one that was rebuilt', () =>
+verify('checks every replica of every range, including a rebuilt replica', () =>
   withSample(async (sample) => {
     const { tango, memory, positions } = sample;
     const short = await tango.log.reconfigure({ remove: 1 });
@@ -232,7 +232,7 @@ verify('looks at every replica of every range, also at one that was rebuilt', ()
   }),
 );
 
-verify('finds acknowledgements of one position twice, and beyond the tail', async () => {
+verify('finds a position that was acknowledged twice, or beyond the tail', async () => {
   const twice = await differenceOf(() => expectedOf(Float64Array.of(5, 5)));
   assert.is(twice.position, 5);
   assert.match(twice.found, /append 2 of thread 0/);
@@ -240,7 +240,7 @@ verify('finds acknowledgements of one position twice, and beyond the tail', asyn
   assert.is(beyond.position, ENTRIES);
 });
 
-verify('finds a writer that changes, and one that two threads share', () =>
+verify('finds a thread whose writer changes, and two threads that share a writer', () =>
   withSample(async ({ tango, expected }) => {
     const changed = await differenceOf(() => scanLog(tango.log, expected, new Map([[0, 9999]])));
     assert.match(changed.expected, /^writer 9999/);
@@ -248,11 +248,11 @@ verify('finds a writer that changes, and one that two threads share', () =>
     await scanLog(tango.log, expected, incarnations);
     const other = new Map([[1, incarnations.get(0)!]]);
     const shared = await differenceOf(() => scanLog(tango.log, expected, other));
-    assert.match(shared.expected, /other than that of thread 1/);
+    assert.match(shared.expected, /a different writer than thread 1/);
   }),
 );
 
-verify('finds a stream with an entry too few, too many, or in a different place', () =>
+verify('finds a stream with a missing, extra or reordered entry', () =>
   withSample(async ({ tango, memory, streams }) => {
     const positions = streams.get(OWN_STREAM)!;
     const check = (wanted: readonly number[]) =>
@@ -261,7 +261,8 @@ verify('finds a stream with an entry too few, too many, or in a different place'
     assert.is(more.found, `${positions[60]} when played by backpointers`);
     const order = await check([...positions.slice(0, 2).reverse(), ...positions.slice(2)]);
     assert.match(order.expected, new RegExp(`^position ${positions[1]} as entry 1 of`));
-    // Backpointers that say the stream began here: playback misses what is below.
+    // Zero the backpointers, so that the stream seems to start here and playback misses the earlier
+    // entries.
     const { reader, words } = memory.unit(1);
     const last = positions[positions.length - 4];
     reader.locate(last, last);

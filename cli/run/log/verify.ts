@@ -1,11 +1,12 @@
 /**
- * What a run's threads were told must be in a part of the log to which no thread appends any more. The audit
- * of the log itself is in log-scan.ts. Every check throws a VerificationError at the first difference:
+ * Verifies a quiescent range of the log against the appends that were acknowledged to the load threads.
+ * log-scan.ts checks the log's internal consistency. Every check throws a VerificationError at the first
+ * difference.
  *
- *   ExpectedEntries   the acknowledged appends, one position each
- *   scanLog           a full scan yields exactly those, and says what each stream consists of
- *   checkReplicas     every replica of every position holds the same bytes, and is decided
- *   checkPlayed       what a thread has played while others were writing is what the full scan found
+ *   ExpectedEntries   the acknowledged appends, each with its own position
+ *   scanLog           a full scan yields exactly these appends; returns the positions of each stream
+ *   checkReplicas     every position is decided, and has the same bytes on every replica
+ *   checkPlayed       live playback, concurrent with the writers, matches the full scan
  */
 import { setImmediate } from 'node:timers/promises';
 import type { LogMemory } from '../../../actors/log-memory.ts';
@@ -33,9 +34,12 @@ import {
 
 const WRITTEN = [SlotOutcome.WRITTEN];
 const OWN: Wanted = { outcomes: WRITTEN, words: "the log's own entry, as at the head" };
-const JUNK: Wanted = { outcomes: [SlotOutcome.JUNK], words: 'junk, as no append was acknowledged' };
+const JUNK: Wanted = {
+  outcomes: [SlotOutcome.JUNK],
+  words: 'junk, because no append was acknowledged',
+};
 
-/** An entry as its writer knows it. */
+/** Identifies an append. */
 export interface Identity {
   readonly thread: number;
   readonly sequence: number;
@@ -59,14 +63,14 @@ export class ExpectedEntries {
     this.#sequences = new Float64Array(to - from);
   }
 
-  /** What `thread` was told about its appends. */
+  /** Adds the appends that were acknowledged to `thread`. */
   add(thread: number, { first, positions }: Appended): void {
     for (let i = 0; i < positions.length; i++) {
       if (positions[i] !== NOT_APPENDED) this.#put(positions[i], { thread, sequence: first + i });
     }
   }
 
-  /** undefined: no append was acknowledged with this position. */
+  /** Returns the append that was acknowledged with this position, or undefined if there is none. */
   at(position: number): Identity | undefined {
     const thread = this.#threads[position - this.from];
     return thread < 0 ? undefined : { thread, sequence: this.#sequences[position - this.from] };
@@ -80,7 +84,7 @@ export class ExpectedEntries {
     }
     const other = this.at(position);
     if (other !== undefined) {
-      const expected = `a position of its own for each append, after ${describe(other)}`;
+      const expected = `a unique position, but it already belongs to ${describe(other)}`;
       throw new VerificationError({ position }, expected, found);
     }
     this.#threads[position - this.from] = identity.thread;
@@ -90,8 +94,10 @@ export class ExpectedEntries {
 }
 
 /**
- * Reads every position in log order. Returns the positions of each stream. `incarnations` has what is known
- * about the writers so far: each thread writes under one incarnation, which no other thread has.
+ * Reads every position in log order, and returns the positions of each stream.
+ *
+ * @param incarnations Maps each load thread to its writer incarnation, and is extended by the scan. Each
+ *   thread must write under a single incarnation that no other thread uses.
  */
 export async function scanLog(
   log: SharedLog,
@@ -136,7 +142,7 @@ function checkEntry(entry: DataEntry, expected: ExpectedEntries, payloads: Paylo
   const bytes = payloads.make(thread, sequence);
   if (Buffer.compare(payload, bytes) !== 0) {
     const at = bytes.findIndex((byte, i) => byte !== payload[i]);
-    const found = `${payload.length} bytes that differ from byte ${at} on`;
+    const found = `${payload.length} bytes that first differ at byte ${at}`;
     throw new VerificationError({ position }, `the bytes of ${describe(identity)}`, found);
   }
   const wanted = streamsOf(expected.workload, thread, sequence);
@@ -153,7 +159,7 @@ function checkWriter(
   if (!incarnations.has(thread)) {
     for (const [other, incarnation] of incarnations) {
       if (incarnation !== writer.thread) continue;
-      const expected = `a writer other than that of thread ${other}`;
+      const expected = `a different writer than thread ${other}`;
       throw new VerificationError({ position }, expected, `incarnation ${incarnation}`);
     }
     incarnations.set(thread, writer.thread);
@@ -166,9 +172,9 @@ function checkWriter(
 }
 
 /**
- * Checks the memory of every unit that has a copy, from the head of each chain to its tail. Every position
- * must be decided, and the same on all replicas: an acknowledged entry, an entry of the log's own, or junk.
- * Returns how many entries are the log's own.
+ * Checks the memory of every replica, from the head of each chain to its tail. Every position must be
+ * decided and identical on all replicas: an acknowledged entry, a system entry, or junk. Returns the number
+ * of system entries.
  */
 export async function checkReplicas(
   memory: LogMemory,
@@ -200,7 +206,7 @@ export async function checkReplicas(
   return own;
 }
 
-/** What was played live must be `positions`, in order, each once. */
+/** Checks that live playback delivered exactly `positions`, in order. */
 export function checkPlayed(
   { stream, count, digest }: Played,
   positions: readonly number[],
@@ -209,7 +215,7 @@ export function checkPlayed(
   const wanted = positions.reduce(digestOf, 0);
   if (count === positions.length && digest === wanted) return;
   const expected = `${positions.length} entries (digest ${wanted})`;
-  const found = `${count} (digest ${digest}) as thread ${thread} played them live`;
+  const found = `${count} (digest ${digest}) in the live playback of thread ${thread}`;
   throw new VerificationError({ stream }, expected, found);
 }
 

@@ -1,15 +1,15 @@
 /**
- * The objects of the main workload, in one thread: accounts in a map, every transfer that took effect in
- * another, a counter for each teller (who makes one transfer at a time), and a queue of receipts, which are
- * taken out and counted when a teller looks at the books.
+ * One thread's view of the objects of the `money` workload: a map of accounts, a map of completed
+ * transfers, a counter per teller, and a queue of receipts. A teller is a loop that makes one transfer at a
+ * time. When a teller audits the books, it also dequeues and counts receipts.
  */
 import type { Tango, TangoCounter, TangoMap, TangoSnapshot } from '../../../index.ts';
 
-/** What every thread must agree on; structured-cloneable. */
+/** The parameters shared by all threads. Must be structured-cloneable. */
 export interface MoneyWorkload {
   readonly threads: number;
   readonly accounts: number;
-  /** How many transfers a thread keeps under way: the number of its tellers. */
+  /** The number of tellers per thread, and therefore of transfers in flight. */
   readonly window: number;
 }
 
@@ -20,7 +20,7 @@ export interface Transfer {
   readonly amount: number;
 }
 
-/** What the objects contain in one snapshot. */
+/** A summary of one snapshot of the objects. */
 export interface Books {
   /** The sum of all accounts. */
   readonly sum: number;
@@ -28,24 +28,24 @@ export interface Books {
   /** The lowest balance. */
   readonly lowest: number;
   readonly transfers: number;
-  /** Receipts in the queue plus those that were taken out. */
+  /** The number of queued receipts plus the number already filed. */
   readonly receipts: number;
-  /** Transfers counted by the tellers whose counters this thread has. */
+  /** The sum of the teller counters that this thread has open. */
   readonly counted: number;
-  /** A digest of the balances, in the order of the accounts. */
+  /** A digest of the balances, in account order. */
   readonly digest: number;
 }
 
 export const OPENING_BALANCE = 1000;
-/** The names of all objects that a bank has. */
+/** Matches the names of all objects of a bank. */
 export const OBJECTS =
   /^(accounts|transfers|receipts|receipts filed|transfers of teller \d+ of thread \d+)$/;
 /** How many accounts one transaction opens. */
 const OPENED_AT_ONCE = 200;
-/** How many receipts one transaction takes out. */
+/** How many receipts one transaction dequeues. */
 const FILED_AT_ONCE = 128;
 
-/** The objects as they are now, or were, with the counters of the tellers of `threads`. */
+/** Opens the bank's objects in a log or a snapshot, including the teller counters of `threads`. */
 async function objectsOf(
   tango: Tango | TangoSnapshot,
   { window }: MoneyWorkload,
@@ -81,7 +81,7 @@ export class Bank {
     return new Bank(await objectsOf(...which));
   }
 
-  /** Opens those of `count` accounts that are missing. Called once, by one thread. */
+  /** Creates any of the first `count` accounts that do not exist yet. Called once, by one thread. */
   async open(tango: Tango, count: number): Promise<void> {
     const { accounts } = this.#objects;
     for (let first = 0; first < count; first += OPENED_AT_ONCE) {
@@ -93,7 +93,10 @@ export class Bank {
     }
   }
 
-  /** The body of a transaction. False: the balance is too low, and nothing is changed. */
+  /**
+   * Makes a transfer. Returns false and changes nothing if the balance is too low. Call it in a
+   * transaction.
+   */
   move({ id, from, to, amount }: Transfer, teller: number): boolean {
     const { accounts, transfers, counters, receipts } = this.#objects;
     const balance = accounts.get(from) ?? 0;
@@ -106,7 +109,7 @@ export class Bank {
     return true;
   }
 
-  /** The body of a transaction. Throws if a receipt belongs to a transfer that does not exist. */
+  /** Dequeues and counts receipts. Throws if a receipt has no matching transfer. Call it in a transaction. */
   file(): void {
     const { receipts, transfers, filed } = this.#objects;
     let count = 0;
@@ -118,7 +121,7 @@ export class Bank {
     filed.increaseSync(count);
   }
 
-  /** The body of a transaction: starts counting transfers from zero again. */
+  /** Clears the record of transfers and receipts. Call it in a transaction. */
   closeBooks(): void {
     const { transfers, receipts, filed } = this.#objects;
     transfers.clearSync();
@@ -126,7 +129,7 @@ export class Bank {
     filed.addSync(-filed.value);
   }
 
-  /** The body of a read-only transaction. */
+  /** Summarizes the objects. Call it in a read-only transaction. */
   read(): Books {
     let [sum, accounts, lowest, digest] = [0, 0, Number.POSITIVE_INFINITY, 0];
     for (const [account, balance] of this.accounts) {

@@ -23,13 +23,13 @@ const BOOKS: Books = {
 
 const money = suite('check money');
 
-money('a snapshot with all accounts and the whole sum is right', () => {
+money('accepts a snapshot with all accounts and the correct sum', () => {
   checkBooks(BOOKS, 3, 'here');
   checkCounted(BOOKS, 7, 'here');
   checkSame(BOOKS, { ...BOOKS }, 'here');
 });
 
-money('tells a sum, a balance, an account, a count and a view that is not right', () => {
+money('detects a wrong sum, balance, account count, transfer count or final state', () => {
   const refuses = (books: Partial<Books>, message: RegExp): void => {
     assert.throws(() => checkBooks({ ...BOOKS, ...books }, 3, 'here'), message);
   };
@@ -57,7 +57,7 @@ const before = new Map([
   [2, 100],
 ]);
 
-/** The transfers that are there, with the balances that they make. */
+/** Returns a state that contains the given transfers and the resulting balances. */
 function endWith(...ids: readonly number[]): RoundState & { transfers: Map<number, number> } {
   const balances = new Map(before);
   const add = (account: number, amount: number): void => {
@@ -71,32 +71,38 @@ function endWith(...ids: readonly number[]): RoundState & { transfers: Map<numbe
   return { before, balances, transfers: new Map(there.map(({ id, amount }) => [id, amount])) };
 }
 
-money('acknowledged transfers are there, and of unknown ones any', () => {
+money('requires acknowledged transfers, and allows transfers with an unknown outcome', () => {
   assert.equal(checkTransfers(KNOWN, endWith(1)), { moved: 1, unknown: 2, landed: 0 });
   assert.equal(checkTransfers(KNOWN, endWith(1, 5)), { moved: 1, unknown: 2, landed: 1 });
   assert.equal(checkTransfers(KNOWN, endWith(1, 4, 5)), { moved: 1, unknown: 2, landed: 2 });
 });
 
-money('tells a transfer that is lost, and one that was not to be made', () => {
+money('detects a lost transfer, and a transfer that should not exist', () => {
   const refuses = (end: RoundState, message: RegExp): void => {
     assert.throws(() => checkTransfers(KNOWN, end), message);
   };
   refuses(endWith(), /transfer 1: expected an acknowledged transfer, found none/);
-  refuses(endWith(1, 2), /transfer 2: expected none, it was not made, found one of 7/);
+  refuses(
+    endWith(1, 2),
+    /transfer 2: expected none, because it did not commit, found a transfer of 7/,
+  );
   refuses(endWith(1, 3), /transfer 3: expected none/);
   const stranger = endWith(1);
   refuses({ ...stranger, transfers: new Map([...stranger.transfers, [9, 1]]) }, /found 2$/);
-  refuses({ ...stranger, transfers: new Map([[1, 6]]) }, /transfer 1: expected one of 5, found 6/);
+  refuses(
+    { ...stranger, transfers: new Map([[1, 6]]) },
+    /transfer 1: expected an amount of 5, found 6/,
+  );
 });
 
-money('tells balances of a moment at which some transfers were not there yet', () => {
+money('detects past balances that include a later transfer', () => {
   checkBalances(KNOWN, endWith(), 'history');
   const later = { ...endWith(), balances: endWith(1).balances };
   const message = /^history, account 0: expected a balance of 100, found 95/;
   assert.throws(() => checkBalances(KNOWN, later, 'history'), message);
 });
 
-money('tells a transfer that took effect twice', () => {
+money('detects a transfer that was applied twice', () => {
   const end = endWith(1);
   checkBalances(KNOWN, end, 'the end');
   const twice = new Map([...end.balances, [0, 90], [1, 110]]);
@@ -104,7 +110,7 @@ money('tells a transfer that took effect twice', () => {
   assert.throws(() => checkBalances(KNOWN, { ...end, balances: twice }, 'the end'), message);
 });
 
-money('a journal tells what began, and how it ended, to any thread that has its memory', () => {
+money('a journal exposes each transfer and its outcome through shared memory', () => {
   const journal = TransferJournal.allocate(3, 100);
   const first = journal.begin(4, 5, 60);
   const second = journal.begin(5, 6, 70);

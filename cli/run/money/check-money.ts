@@ -1,10 +1,10 @@
 /**
- * What must be true of the money. Every check throws at the first difference:
+ * The invariants of the `money` workload. Every check throws at the first difference.
  *
- *   checkBooks       one snapshot, of any thread at any time: no money is made or lost
- *   checkSame        two threads hold the same at the end
- *   checkTransfers   the end of a round: what is there is what the threads were told
- *   checkBalances    the end of a round, and any moment before: the balances are what the transfers make
+ *   checkBooks       in any snapshot of any thread, no money is created or lost
+ *   checkSame        two threads have the same final state
+ *   checkTransfers   at the end of a round, the recorded transfers match the acknowledged outcomes
+ *   checkBalances    at any point in a round, the balances match the recorded transfers
  */
 import { type Books, OPENING_BALANCE } from './bank.ts';
 import { type KnownTransfer, TransferState } from './transfer-journal.ts';
@@ -13,7 +13,7 @@ function differs(where: string, expected: string, found: unknown): Error {
   return new Error(`${where}: expected ${expected}, found ${found}`);
 }
 
-/** `accounts`: how many there are. */
+/** @param accounts The expected number of accounts. */
 export function checkBooks(books: Books, accounts: number, where: string): void {
   const { sum, lowest, transfers, receipts } = books;
   const wanted = accounts * OPENING_BALANCE;
@@ -23,7 +23,7 @@ export function checkBooks(books: Books, accounts: number, where: string): void 
   if (receipts !== transfers) throw differs(where, `${transfers} receipts`, receipts);
 }
 
-/** In any snapshot, the tellers have together counted each transfer since `countedBefore` once. */
+/** Checks that the teller counters have grown from `countedBefore` by exactly the number of transfers. */
 export function checkCounted(books: Books, countedBefore: number, where: string): void {
   const counted = books.counted - countedBefore;
   if (counted === books.transfers) return;
@@ -36,14 +36,14 @@ export function checkSame(books: Books, others: Books, where: string): void {
 }
 
 export interface CheckedTransfers {
-  /** Acknowledged, and found. */
+  /** The number of acknowledged transfers that were found. */
   readonly moved: number;
-  /** Transfers whose outcome no thread was told, and how many of them took effect. */
+  /** The number of transfers with an unknown outcome. `landed` is how many of them took effect. */
   readonly unknown: number;
   readonly landed: number;
 }
 
-/** What there is at the end of a round, or at a moment during it. */
+/** The state at the end of a round, or at a position within it. */
 export interface RoundState {
   /** The balance of every account at the beginning of the round. */
   readonly before: ReadonlyMap<number, number>;
@@ -51,7 +51,10 @@ export interface RoundState {
   readonly transfers: Pick<ReadonlyMap<number, number>, 'get' | 'has' | 'size'>;
 }
 
-/** Acknowledged transfers must exist, and those of unknown outcome may: no others. */
+/**
+ * Checks that every acknowledged transfer exists. Transfers with an unknown outcome may exist, and no
+ * others.
+ */
 export function checkTransfers(
   known: Iterable<KnownTransfer>,
   { transfers }: Pick<RoundState, 'transfers'>,
@@ -67,16 +70,21 @@ export function checkTransfers(
     }
     if (state === TransferState.MOVED) moved++;
     else if (isUnknown) landed++;
-    else throw differs(`transfer ${id}`, 'none, it was not made', `one of ${there}`);
-    if (there !== amount) throw differs(`transfer ${id}`, `one of ${amount}`, there);
+    else
+      throw differs(`transfer ${id}`, 'none, because it did not commit', `a transfer of ${there}`);
+    if (there !== amount) throw differs(`transfer ${id}`, `an amount of ${amount}`, there);
   }
   if (transfers.size !== moved + landed) {
-    throw differs('transfers', `${moved + landed}, those that began`, transfers.size);
+    throw differs(
+      'transfers',
+      `${moved + landed} (the transfers that were started)`,
+      transfers.size,
+    );
   }
   return { moved, unknown, landed };
 }
 
-/** The balances must be what the existing transfers, each applied once, make of the earlier balances. */
+/** Checks that applying each recorded transfer once to the initial balances yields the current balances. */
 export function checkBalances(
   known: Iterable<KnownTransfer>,
   { before, balances, transfers }: RoundState,

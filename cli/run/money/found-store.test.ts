@@ -29,13 +29,13 @@ async function refusal(fill: (tango: Tango) => Promise<unknown>): Promise<string
   }
 }
 
-foundStore('is refused if an application has made it', async () => {
+foundStore('is rejected if an application created it', async () => {
   if (IS_LONG) assert.match(await refusal((tango) => tango.queue('jobs')), 'object="jobs"');
   const named = async (tango: Tango) => (await tango.map('accounts')).set('alice', 100);
   assert.match(await refusal(named), 'object="accounts"');
 });
 
-foundStore('is accepted if the job has made it', async () => {
+foundStore('is accepted if tangolog run created it', async () => {
   const accepted = refusal(async (tango) => {
     const bank = await Bank.of(tango, { threads: 1, accounts: 2, window: 1 }, [0]);
     await bank.open(tango, 2);

@@ -1,4 +1,4 @@
-/** The main job writes into the store that it finds: it has to be its own. */
+/** Keeps `tangolog run --directory` from writing into another program's store. */
 import { hasStore } from '../../../runtime/journal/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import { isLocks } from '../../../tango-objects/monitoring/object-info.ts';
@@ -6,7 +6,10 @@ import { withStored } from '../../store-tools/stored-log.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { OBJECTS } from './bank.ts';
 
-/** Rejects if the directory has a store with other objects, and as `open`. Changes nothing there. */
+/**
+ * Rejects if the directory contains a store with foreign objects, or a store that cannot be opened. Does
+ * not modify the directory.
+ */
 export async function checkFoundStore(directory: string, report?: ReportProgress): Promise<void> {
   if (!hasStore(directory)) return;
   await withStored(
@@ -24,6 +27,6 @@ export async function checkFoundStore(directory: string, report?: ReportProgress
 }
 
 function notOurs(directory: string, object: string): Error {
-  const text = 'the directory has a store that `tangolog run` has not made: use another one';
+  const text = 'the store was not created by `tangolog run`; use another directory';
   return new Error(`${text}: directory=${directory}, object=${JSON.stringify(object)}`);
 }

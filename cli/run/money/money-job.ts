@@ -1,7 +1,7 @@
 /**
- * The main job: threads move money between accounts in transactions, while others look at the sum. One of
- * those that move money is killed as well. A round ends when the time is up, when a journal is full, or on a
- * signal.
+ * The `money` workload: threads transfer money between accounts in transactions, while audits check the
+ * total. One load thread is killed along the way. A round ends when the time is up, when a transfer journal
+ * is full, or on a signal.
  */
 
 import { extname } from 'node:path';
@@ -31,17 +31,17 @@ import { JOURNAL_TRANSFERS_MAX, TransferJournal } from './transfer-journal.ts';
 
 type MoneyRunOptions = RunOptions & MoneyWorkload;
 
-/** Named once, so that it is right both in source and in dist. */
+/** Uses this module's own extension, so that the URL is correct both in the sources and in dist. */
 const ENTRY = new URL(`./money-load-worker${extname(import.meta.url)}`, import.meta.url);
-/** How often the main thread looks at all objects in the middle of the load. */
+/** How often the main thread audits the books during the load. */
 const LOOK_MS = 500;
-/** At how many positions of a round the books are read again. */
+/** How many past positions of each round are audited. */
 const HISTORY_LOOKS = 4;
-/** The share of the load before the rate is measured. The first death comes later. */
+/** The fraction of the load that is excluded from the rate as warm-up. The first kill happens later. */
 const WARM_UP_SHARE = 1 / 4;
-/** How many bytes the log has for each transfer that a round remembers. */
+/** The log space budgeted for each transfer of a round. */
 const LOG_BYTES_A_TRANSFER = 512;
-/** The largest change opens some hundred accounts. */
+/** Fits the largest change, which opens a few hundred accounts. */
 export const MONEY_ENTRY_BYTES = 16 * 1024;
 
 /** Runs until the time is up or `stop` is aborted. Rejects if a check or a thread fails. */
@@ -62,7 +62,7 @@ export async function runMoneyJob(
     checkBooks(books, accounts, `what was ${where}`);
     const made = count(books.transfers, 'transfer');
     stream.write(`${where}: ${made} since the last check, and a sum of ${grouped(books.sum)}\n`);
-    // Their numbers are given again.
+    // Transfer ids restart in each run, so clear the old transfers.
     await tango.transact(() => bank.closeBooks());
   }
   const job = new MoneyJob(tango, bank, { ...options, accounts }, books.counted, stop);
@@ -70,7 +70,7 @@ export async function runMoneyJob(
   return job.report();
 }
 
-/** Shows progress if opening a store on disk takes long. */
+/** Shows progress if opening a store on disk is slow. */
 function whileOpening<T>({ directory }: RunOptions, task: () => Promise<T>): Promise<T> {
   return directory === undefined ? task() : withProgress('opening the store', task);
 }
@@ -79,9 +79,9 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   readonly #bank: Bank;
   readonly #options: MoneyRunOptions;
   readonly #rate = new RateMeter();
-  /** When the code had been compiled, and what was moved before that: this does not count for the rate. */
+  /** The end of the warm-up and the number of transfers until then, which are excluded from the rate. */
   #warm = { atMs: 0, moved: 0 };
-  /** How many transfers a thread makes in a round: those that are remembered take little of the log. */
+  /** The maximum transfers per thread and round, chosen so that their records use a small part of the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
   #journals: TransferJournal[] = [];
@@ -91,16 +91,16 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   /** The position at which the round began. */
   #from = 0;
   #balancesBefore: ReadonlyMap<number, number>;
-  /** How many snapshots this thread has looked at. */
+  /** The number of snapshots that the main thread has audited. */
   #snapshots = 0;
   #looking: Promise<void> | undefined;
   #nextLookMs = 0;
   #failure: unknown;
-  /** When a thread that moves money was killed, in milliseconds of load; 0: not yet. */
+  /** When a load thread was killed, in milliseconds of load, or 0 before the kill. */
   #killedMs = 0;
   #succession: Promise<void> | undefined;
   #verified = { moved: 0, unknown: 0, landed: 0 };
-  /** At how many earlier positions the books were right. */
+  /** The number of past positions that passed the audit. */
   #history = 0;
 
   constructor(
@@ -132,22 +132,22 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
       verified,
       rates: [humanise(((moved - this.#warm.moved) * 1000) / loadMs, 'transfers/s')],
       details: [
-        `${count(moved, 'transfer')}; the rate is without the first quarter of the load, ` +
-          'which compiles the code',
+        `${count(moved, 'transfer')}; the rate excludes the first quarter of the load ` +
+          'as warm-up',
         `verified: ${grouped(verified)} transfers exactly once, ` +
           `${unknown} of unknown outcome (${landed} took effect)`,
         `the sum is ${sum} in ${looks} of ${count(threads + 1, 'thread')} ` +
-          `and at the end of each, and at ${count(this.#history, 'position')} of history`,
+          `and in their final states, and at ${count(this.#history, 'position')} of history`,
         `${abortedPercent(attempts, moved + refused)} % of ${count(attempts, 'attempt')} aborted, ` +
-          `${count(conflicts, 'transfer')} given up, ${grouped(refused)} refused`,
+          `${count(conflicts, 'transfer')} given up, ${grouped(refused)} declined`,
       ],
     });
     const killed = {
       atMs: this.#killedMs,
-      what: 'a thread that moves money killed; another took its place',
+      what: 'a load thread was killed and replaced',
     };
     if (this.#killedMs > 0) return { ...report, events: [...report.events, killed] };
-    return faults ? { ...report, spared: [...report.spared, 'a thread that moves money'] } : report;
+    return faults ? { ...report, spared: [...report.spared, 'a load thread'] } : report;
   }
 
   protected figures(full: string): JobFigures {
@@ -173,7 +173,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     };
     for (let thread = 0; thread < this.#options.threads; thread++) this.#load(thread, onEnd);
     await this.time.watch(() => {
-      // One death after the other: a gap is measured over all threads that were there before it.
+      // Faults must not overlap: a gap is measured over the threads that were running before the kill.
       if (this.#succession === undefined) this.faults.look(this.time.elapsedMs);
       if (!this.faults.isUnderWay) this.#killOne(onEnd);
       this.#lookAtBooks();
@@ -181,7 +181,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
       return ended || this.#failure !== undefined;
     });
     await this.#succession;
-    // The error of a thread that failed is reported below.
+    // A thread's failure is reported below.
     await this.threads.pause().catch(() => {});
     await Promise.all(this.#loading);
     this.time.end();
@@ -201,8 +201,9 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     const { number, buffer } = journal;
     const loading = this.threads.ask(thread, (control) => control.load(number, buffer));
     this.#loading[thread] = loading;
-    // A thread that has failed, or has a full journal, ends the round for all; one that was killed does
-    // not. While its successor is starting, the others go on.
+    // A thread that fails or fills its journal ends the round for all threads; a killed thread does not.
+    // While the killed thread's replacement is starting, a thread with a full journal continues with a new
+    // journal.
     const ended = (hasFailed: boolean): void => {
       if (this.#loading[thread] !== loading) return;
       if (hasFailed || this.#succession === undefined) onEnd();
@@ -214,13 +215,13 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     );
   }
 
-  /** Half-way through the load the last thread is killed, whatever it does, and has a successor. */
+  /** Kills the last load thread halfway through the load, whatever it is doing, and starts a replacement. */
   #killOne(onEnd: () => void): void {
     const { elapsedMs, wholeMs } = this.time;
     if (!this.#options.faults || this.#killedMs > 0 || elapsedMs < wholeMs / 2) return;
     this.#killedMs = elapsedMs;
     const thread = this.#options.threads - 1;
-    // Its load ends with it, which does not count as a failure.
+    // The killed thread's load() rejects, which must not count as a failure.
     this.#loading[thread] = Promise.resolve();
     const succeed = async (): Promise<void> => {
       await this.threads.kill(thread);
@@ -236,7 +237,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
     });
   }
 
-  /** This thread looks at all objects while others change them, one look at a time. */
+  /** Starts an audit in the main thread, concurrently with the load, if one is due and none is running. */
   #lookAtBooks(): void {
     if (performance.now() < this.#nextLookMs) return;
     this.#nextLookMs = performance.now() + LOOK_MS;
@@ -281,7 +282,8 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   /**
-   * Checks earlier positions of the round that the log still has. The threads play them again, in parallel.
+   * Audits past positions of the round that have not been trimmed. The load threads replay them in
+   * parallel.
    */
   async #verifyHistory(): Promise<void> {
     const length = (await this.tango.sync()) - this.#from;
@@ -300,12 +302,12 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
 
   protected async forget(): Promise<void> {
     await this.tango.transact(() => this.#bank.closeBooks());
-    // A thread that starts in the next round plays no earlier one.
+    // The checkpoint saves a thread that starts in the next round from replaying earlier rounds.
     await this.tango.checkpoint();
   }
 }
 
-/** Which part of the attempts came to nothing. */
+/** Returns the percentage of transaction attempts that aborted. */
 function abortedPercent(attempts: number, ended: number): string {
   const share = attempts > 0 ? (attempts - ended) / attempts : 0;
   return (100 * Math.max(share, 0)).toFixed(1);

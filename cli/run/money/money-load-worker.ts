@@ -1,4 +1,4 @@
-/** Entry of a load thread of `tangolog run`. */
+/** The entry point of a load thread of `tangolog run --workload money`. */
 import { serveLoad } from '../serve-load.ts';
 import { COUNTER_NAMES, MoneyLoad } from './money-load.ts';
 

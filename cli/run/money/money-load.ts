@@ -1,6 +1,6 @@
 /**
- * What a thread of `tangolog run` does: its tellers move money between accounts in transactions, each
- * teller one amount at a time. Now and then one of them looks at the sum of all accounts.
+ * One thread's load in `tangolog run --workload money`. Each teller makes one transfer at a time, in a
+ * transaction, and periodically audits the sum of all accounts.
  */
 import { setImmediate } from 'node:timers/promises';
 import { TangoError } from '../../../index.ts';
@@ -9,13 +9,13 @@ import { Bank, type Books, type MoneyWorkload, type Transfer } from './bank.ts';
 import { checkBalances, checkBooks } from './check-money.ts';
 import { TransferJournal, TransferState } from './transfer-journal.ts';
 
-/** `attempts`: counted each time the body of a transaction runs. */
+/** `attempts` counts every run of a transfer's transaction function. */
 export const COUNTER_NAMES = ['moved', 'refused', 'conflicts', 'attempts', 'snapshots'] as const;
 type CounterName = (typeof COUNTER_NAMES)[number];
 type MoneyLoadParts = LoadParts<MoneyWorkload, CounterName>;
 export type MoneyLoadControl = RunThreadControl & Pick<MoneyLoad, 'load' | 'books' | 'checkPast'>;
 
-/** A position during a round, and what is known about the round. */
+/** A past position to audit, with the data of its round. */
 export interface Past {
   readonly position: number;
   /** The balances at the beginning of the round. */
@@ -24,7 +24,7 @@ export interface Past {
 }
 
 const AMOUNT_MAX = 100;
-/** How many transfers a teller makes between two looks at all accounts. */
+/** How many transfers a teller makes between audits. */
 const LOOK_EVERY = 256;
 
 export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
@@ -39,19 +39,22 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     return new MoneyLoad(parts, await Bank.of(parts.tango, parts.workload, [parts.thread]));
   }
 
-  /** Moves money until pause(), or until the journal is full. When it resolves, nothing is under way. */
+  /**
+   * Makes transfers until pause() is called or the journal is full. No transfer is in flight when it
+   * resolves.
+   */
   async load(number: number, buffer: SharedArrayBuffer): Promise<void> {
     const journal = new TransferJournal(number, buffer);
     const tellers = Array.from({ length: this.parts.workload.window }, (_, i) => i);
     await this.loadUntilPause(() => tellers.map((teller) => this.#serve(teller, journal)));
   }
 
-  /** The books of this thread at the end of the log. */
+  /** Reads this thread's view of the books at the tail of the log. */
   books(): Promise<Books> {
     return this.parts.tango.transact(() => this.#bank.read(), { readOnly: true });
   }
 
-  /** Checks the books as they were at that position; false: compaction has passed it. */
+  /** Audits the books at a past position. Returns false if the position has been trimmed. */
   async checkPast({ position, before, journals }: Past): Promise<boolean> {
     const { tango, workload } = this.parts;
     const where = `history, position ${position}`;
@@ -96,7 +99,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     }
     journal.end(transfer, isMoved ? TransferState.MOVED : TransferState.REFUSED);
     counters.add(isMoved ? MOVED : REFUSED, 1);
-    // Published each time, so that a thread that is killed has counted everything it was told.
+    // Publish after every transfer, so that the counts survive if this thread is killed.
     counters.publish();
     if (!isMoved) return void (await setImmediate());
     this.acknowledged(startMs);
@@ -109,12 +112,13 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     try {
       await tango.transact(() => this.#bank.file());
     } catch (error) {
-      // Others file receipts, too. If it is unknown whether these were filed, the next look will find out.
+      // Conflicts with other tellers are expected. If the outcome is unknown, the next audit checks the
+      // receipts anyway. Any other error is rethrown.
       stateAfter(error);
     }
   }
 
-  /** Draws two accounts. */
+  /** Picks two different accounts at random. */
   #draw(): [from: number, to: number] {
     const { accounts } = this.parts.workload;
     const from = Math.floor(Math.random() * accounts);
@@ -125,7 +129,10 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
 
 const [MOVED, REFUSED, CONFLICTS, ATTEMPTS, SNAPSHOTS] = COUNTER_NAMES.map((_, index) => index);
 
-/** The outcome after an error that a death in the log may cause; any other error ends the thread. */
+/**
+ * Maps an error that a conflict or an injected fault can cause to a transfer state. Rethrows any other
+ * error, which fails the thread.
+ */
 function stateAfter(error: unknown): TransferState {
   if (!(error instanceof TangoError)) throw error;
   if (error.code === 'ERR_CONFLICT') return TransferState.CONFLICT;

@@ -1,17 +1,17 @@
 /**
- * What one thread knows about its transfers, in shared memory that survives the thread. Each transfer is
- * noted BEFORE its transaction begins, and its outcome afterwards. Other threads read this only once the
+ * Records one thread's transfers in shared memory, which survives the thread. Each transfer is recorded
+ * BEFORE its transaction starts, and its outcome afterwards. Other threads read the journal only after the
  * thread has paused or exited.
  *
- *   transfer   state · from · to · amount      words
+ * Each transfer occupies four 32-bit words: state, from, to, amount.
  */
 import type { Transfer } from './bank.ts';
 
-/** BEGUN: the outcome is unknown, since the thread was killed. */
+/** A transfer remains BEGUN, with an unknown outcome, if its thread was killed. */
 export const TransferState = { BEGUN: 1, MOVED: 2, REFUSED: 3, CONFLICT: 4, UNKNOWN: 5 } as const;
 export type TransferState = (typeof TransferState)[keyof typeof TransferState];
 
-/** The most transfers in a journal, which are those of one thread in one round. */
+/** The maximum capacity of a journal, which covers one thread in one round. */
 export const JOURNAL_TRANSFERS_MAX = 2 ** 16;
 const TRANSFER_WORDS = 4;
 
@@ -21,7 +21,7 @@ export interface KnownTransfer extends Transfer {
 
 export class TransferJournal {
   readonly buffer: SharedArrayBuffer;
-  /** Unique within a run: it is the first part of the transfers' ids. */
+  /** The journal's number, unique within a run. It forms the high part of the transfer ids. */
   readonly number: number;
   readonly #words: Int32Array;
   readonly #capacity: number;
@@ -34,13 +34,13 @@ export class TransferJournal {
     this.#capacity = this.#words.length / TRANSFER_WORDS;
   }
 
-  /** With room for `capacity` transfers. */
+  /** Allocates a journal for `capacity` transfers. */
   static allocate(number: number, capacity: number): TransferJournal {
     const bytes = capacity * TRANSFER_WORDS * Int32Array.BYTES_PER_ELEMENT;
     return new TransferJournal(number, new SharedArrayBuffer(bytes));
   }
 
-  /** undefined: the journal is full. */
+  /** Records the start of a transfer. Returns undefined if the journal is full. */
   begin(from: number, to: number, amount: number): Transfer | undefined {
     if (this.#count === this.#capacity) return undefined;
     const index = this.#count++;
@@ -52,7 +52,7 @@ export class TransferJournal {
     this.#words[(id % JOURNAL_TRANSFERS_MAX) * TRANSFER_WORDS] = state;
   }
 
-  /** All transfers, in the order in which they began. */
+  /** Yields all transfers in the order in which they started. */
   *[Symbol.iterator](): IterableIterator<KnownTransfer> {
     for (let index = 0; index < this.#capacity; index++) {
       const [state, from, to, amount] = this.#words.subarray(index * TRANSFER_WORDS);

@@ -1,10 +1,11 @@
 /**
- * Everything that stores and clusters may hold, by the format that introduced it. formats-codes.test.ts
- * compares this with the code. The list of a released format never changes: see docs/reference/format.md.
+ * Everything that a store or a cluster may contain, grouped by the format that introduced it.
+ * formats-codes.test.ts compares these lists with the code. The list of a released format never changes:
+ * see docs/reference/format.md.
  *
- * An operation reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields. `any`
- * means that the type does not limit it. A later row with the same text before the colon replaces an
- * earlier one.
+ * An operation's row reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields.
+ * `any` means that the type does not limit the value. A later row replaces an earlier row with the same
+ * text before the colon.
  */
 
 const FORMAT_1 = `
@@ -115,7 +116,7 @@ locks state length: 6
 checkpoint index fields: covered limit limitBefore aborted relocated sections
 `;
 
-/** The rows of format 1 come first. */
+/** The rows of each format, starting with format 1. */
 export const FORMAT_CODES: readonly (readonly string[])[] = [FORMAT_1, FORMAT_2].map((rows) =>
   rows.trim().split('\n'),
 );

@@ -1,7 +1,9 @@
 /**
- * Makes a store with something of everything, in three processes one after the other: the first closes it,
- * the second is killed after a checkpoint, the third while it is open. Whatever later versions can do, they
- * open it (formats/README.md).
+ * Creates a sample store that uses every feature of the format. Every later version must be able to open it
+ * (formats/README.md).
+ *
+ * Three processes write to the store in turn. The first closes it, the second is killed after a checkpoint,
+ * and the third is killed with changes after that checkpoint.
  *
  *   node dist/cli/store-tools/testing/make-store-worker.js DIR
  */
@@ -33,7 +35,10 @@ const VALUES: readonly unknown[] = [
 
 const CENTURY_MS = 100 * 365 * 86_400_000;
 
-/** What format 2 has added. Runs before the checkpoint and after it: for states, and for operations. */
+/**
+ * Uses the features added in format 2. Runs before and after the checkpoint, so that they are stored both
+ * as state and as operations.
+ */
 async function sinceFormat2(tango: Tango, key: string): Promise<void> {
   const expiring = await tango.sortedMap<string, number>('expiring');
   await expiring.set(`${key} lasts`, 1, { ttlMs: CENTURY_MS });
@@ -84,7 +89,7 @@ async function first(tango: Tango): Promise<void> {
 
 async function second(tango: Tango): Promise<void> {
   const map = await tango.map<string, unknown>('map');
-  // The first segments are used again.
+  // Write enough to make the store reuse its first segments.
   for (let i = 0; i < 500; i++) await map.set('large', 'x'.repeat(2000) + i);
   const [counter, queue] = [await tango.counter('counter'), await tango.queue('queue')];
   await tango.transact(() => {
@@ -101,7 +106,7 @@ async function third(tango: Tango): Promise<void> {
   await tango.log.trim(position);
   await (await tango.lock('lock')).acquire();
   await sinceFormat2(tango, 'third');
-  // Larger than an entry.
+  // This value is larger than an entry.
   await (await tango.map('map')).set('very large', 'y'.repeat(20_000));
 }
 
