@@ -72,7 +72,7 @@ export function feedIterable<T>(
     async return() {
       hasEnded = true;
       pin.release();
-      await Promise.all(feeds.map((one) => one.deref()?.return()));
+      await inTurns(Promise.all(feeds.map((one) => one.deref()?.return())));
       return { done: true, value: undefined };
     },
   };

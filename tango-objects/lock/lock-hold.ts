@@ -67,7 +67,7 @@ export class LockHold implements AsyncDisposable {
   release(): Promise<boolean> {
     // In a transaction, release synchronously, so that an error fails the transaction function.
     if (this.#lock.isInBody()) return inTurns(Promise.resolve(this.#lock.releaseSync()));
-    const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.checkLive());
+    const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
     // Give up the session hold only AFTER the release is in the log: earlier changes that are still pending
     // rely on the lock.
     return inTurns(released.finally(() => this.#session.giveBack()));
@@ -78,7 +78,7 @@ export class LockHold implements AsyncDisposable {
     // Keep the session hold in a transaction, which may still abort.
     if (this.#lock.isInBody()) return this.#lock.releaseSync();
     try {
-      return this.#lock.releaseSync() && this.#session.checkLive();
+      return this.#lock.releaseSync() && this.#session.isLive;
     } finally {
       this.#session.giveBack();
     }

@@ -187,8 +187,8 @@ export class SessionHold {
     this.#isGone = isGone;
   }
 
-  /** Returns whether the session is still live. If it has just ended, this call processes the loss. */
-  checkLive(): boolean {
+  /** Whether the session is live. Processes a pending loss, but stays a getter: released types have it. */
+  get isLive(): boolean {
     return this.#own.isLive(this.session);
   }
 
@@ -202,7 +202,7 @@ export class SessionHold {
     this.#controller ??= new AbortController();
     this.#context ??= new AsyncResource('LockHold.signal');
     // Checked each time: during a long computation nothing else had a chance to.
-    if (!this.#isGivenBack && !this.checkLive()) this.lost();
+    if (!this.#isGivenBack && !this.isLive) this.lost();
     else if (!this.#isGivenBack && !isAsked) this.#own.signalled.add(this);
     return this.#controller.signal;
   }
@@ -211,7 +211,7 @@ export class SessionHold {
   giveBack(): void {
     if (this.#isGivenBack) return;
     // It was lost before that: a signal that is asked for later has to say so.
-    if (!this.checkLive()) void this.signal;
+    if (!this.isLive) void this.signal;
     this.#isGivenBack = true;
     this.#own.givenBack(this);
   }

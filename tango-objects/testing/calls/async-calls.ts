@@ -92,6 +92,7 @@ function logCalls({ log }: Tango, position: number): Record<string, Calls> {
       trim: () => log.trim(-1),
       trimPrefix: () => log.trimPrefix(0),
     },
+    FeedIterable: { return: () => log.entries().return() },
     StreamCursor: { readnext: () => stream.readnext(), sync: () => stream.sync() },
   };
 }
