@@ -1,4 +1,4 @@
-/** What a client sees when actor threads are killed under it: a pause, and nothing lost. */
+/** When actor threads are killed, clients experience a pause but lose no data. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
@@ -17,7 +17,7 @@ const ROLES = ['sequencer', 'head', 'tail'] as const;
 const actorExit = suite('actor exit');
 let tango: Tango;
 
-/** Sequencer and units have a thread each. */
+/** Opens a log in which the sequencer and each unit have their own thread. */
 async function openLog(link: LinkKind): Promise<void> {
   const sizes = { logBytes: 8 * MIB, entryBytesMax: 4096, spareUnits: 4 };
   tango = await open({ ...sizes, link, actorThreads: 3, holeFillMs: 20 });
@@ -29,7 +29,7 @@ actorExit.after.each(async () => {
 
 const payload = (i: number): Uint8Array => new Uint8Array(20).fill(i);
 
-/** The thread to kill: of the sequencer, or of the head or tail of the active chain. */
+/** Returns the target for kill(): the sequencer, or the head or tail of the active chain. */
 function servedBy(what: 'sequencer' | 'head' | 'tail'): ServedBy {
   const chain = tango.log.projection().ranges.at(-1)?.extents[0].chain ?? [];
   if (what === 'sequencer') return what;
@@ -53,7 +53,7 @@ async function checkEntries(done: readonly Position[], byte: number): Promise<vo
 
 for (const link of ['mailbox', 'direct'] as const) {
   for (const what of someOf(link === 'direct' ? ROLES.toReversed() : ROLES, 1)) {
-    actorExit(`ends appends under way as done: ${what}, ${link}`, async () => {
+    actorExit(`completes in-flight appends after a kill: ${what}, ${link}`, async () => {
       await openLog(link);
       const done: Position[] = [];
       let killed = false;
@@ -81,7 +81,7 @@ for (const link of ['mailbox', 'direct'] as const) {
     });
   }
 
-  // Over the direct link the calls are what they are without an exit.
+  // Over the direct link, an exit does not change how calls are served.
   (link === 'direct' ? inLongRun(actorExit) : actorExit)(
     `serves every call after an exit: ${link}`,
     async () => {
@@ -107,7 +107,7 @@ for (const link of ['mailbox', 'direct'] as const) {
   );
 }
 
-inLongRun(actorExit)('goes on when every actor thread is killed at once', async () => {
+inLongRun(actorExit)('continues when all actor threads are killed at once', async () => {
   await openLog('mailbox');
   const position = await tango.log.append(payload(7));
   const all = ROLES.map((what) => tango.kill(servedBy(what)));

@@ -1,13 +1,13 @@
-/** For tests: a thread that attaches to a log and does what the test asks for (attached-worker.ts). */
+/** A test worker that attaches to a log and executes commands from the test (attached-worker.ts). */
 import { parentPort, workerData } from 'node:worker_threads';
-// As built for users, in a few files: that takes a thread half the time to load.
+// Import the bundled package, which loads in half the time.
 import { attach, type Tango, TangoError } from 'tangolog';
 import type { LogEntry, Position } from '../log/log-entry.ts';
 import type { AppendOptions } from '../shared-log.ts';
 import type { TangoStats } from '../stats/tango-stats.ts';
 import type { TangoHandle } from '../tango-handle.ts';
 
-/** How a load ended: the code of the error, and what was acknowledged before. */
+/** The result of a load: the code of the error that ended it, and the acknowledged positions. */
 export interface LoadEnd {
   readonly code: string;
   readonly positions: readonly Position[];
@@ -16,23 +16,23 @@ export interface LoadEnd {
 export interface Commands {
   attach(): Promise<void>;
   close(): Promise<void>;
-  /** Appends one after the other, the text and the number as payload. */
+  /** Appends `count` entries sequentially. Each payload is `text` followed by the entry's number. */
   append(count: number, text: string, options?: AppendOptions): Promise<Position[]>;
   appendSync(count: number, text: string): Position[];
   read(position: Position): Promise<LogEntry>;
   readSync(position: Position): LogEntry;
-  /** `position:text` of every entry of the log. */
+  /** Returns `position:text` for every data entry of the log. */
   texts(): Promise<string[]>;
   tail(): Promise<[fast: Position, slow: Position]>;
   stats(): TangoStats;
-  /** Begins to append with 32 under way, until the first error. */
+  /** Starts appending with 32 appends in flight, until the first error. */
   startLoad(bytes: number): void;
   loadEnd(): Promise<LoadEnd>;
-  /** As startLoad, blocking; what it returns is known when it has ended. */
+  /** Appends synchronously until the first error. */
   loadSync(bytes: number): LoadEnd;
-  /** Attaches, appends, closes, `count` times. */
+  /** Attaches and closes `count` times, appending in every tenth cycle. */
   cycle(count: number): Promise<void>;
-  /** Listens to the test no longer: only the attachment is left. */
+  /** Unrefs the port to the test, so that only the attachment could keep the thread alive. */
   detach(): void;
 }
 

@@ -49,7 +49,7 @@ attaching.after.each(async () => {
   for (const tango of opened.splice(0)) await soon('the owner closing', tango.close());
 });
 
-attaching('gives a worker the whole log', async () => {
+attaching('gives a worker access to the whole log', async () => {
   const tango = await openLog();
   const before = await tango.log.append(new TextEncoder().encode('before'));
   const worker = await startWorker(tango);
@@ -61,11 +61,11 @@ attaching('gives a worker the whole log', async () => {
   assert.is(entry.kind, 'data');
   assert.is(tango.stats().attached, 2);
   await worker.call('close');
-  await until('the index comes back', () => tango.stats().attached === 1);
+  await until('the thread index is released', () => tango.stats().attached === 1);
   assert.is(await codeOf(worker.call('append', 1, 'late')), 'ERR_CLOSED');
 });
 
-attaching('lets the owner be a worker too, and attach twice to one log', async () => {
+attaching('lets the owner thread attach to its own log twice', async () => {
   const tango = await openLog();
   const second = await attach(tango.handle);
   const third = await attach(tango.handle);
@@ -94,7 +94,7 @@ attaching('shows every thread the same log while all of them append', async () =
   }
 });
 
-attaching('refuses more threads than attachMax, and takes one when another has left', async () => {
+attaching('rejects more threads than attachMax, and accepts one after another leaves', async () => {
   const tango = await openLog({ ...SMALL, attachMax: 3 });
   const worker = await startWorker(tango);
   const second = await attach(tango.handle);
@@ -103,18 +103,18 @@ attaching('refuses more threads than attachMax, and takes one when another has l
   assert.is((refused as TangoError).code, 'ERR_TOO_MANY_THREADS');
   assert.match((refused as TangoError).message, 'attachMax=3');
   await second.close();
-  await until('the index comes back', () => tango.stats().attached === 2);
+  await until('the thread index is released', () => tango.stats().attached === 2);
   const third = await attach(tango.handle);
   await worker.terminate();
-  await until('the index of the dead comes back', () => tango.stats().attached === 2);
+  await until("the dead thread's index is released", () => tango.stats().attached === 2);
   const fourth = await attach(tango.handle);
   assert.is(await fourth.log.append(new Uint8Array(1)), 0);
   await third.close();
   await fourth.close();
 });
 
-attaching('takes back what a terminated worker held, again and again', async () => {
-  // With room for what a victim writes while this thread waits for a core.
+attaching('repeatedly reclaims the resources of terminated workers', async () => {
+  // The log needs enough capacity for what the victim writes while this thread is descheduled.
   const tango = await openLog({ logBytes: 32 * MIB, entryBytesMax: 4096, holeFillMs: 20 });
   const survivor = await startWorker(tango);
   for (let round = 0; round < (IS_LONG ? 50 : 2); round++) {
@@ -123,8 +123,8 @@ attaching('takes back what a terminated worker held, again and again', async () 
     const mark = await tango.log.tail();
     await until('the victim appends', () => tango.log.tailSync() >= mark + 100);
     await victim.terminate();
-    await until('its index comes back', () => tango.stats().attached === 2);
-    // Others go on, and no thread meets a hole for longer than it takes to fill it.
+    await until('its thread index is released', () => tango.stats().attached === 2);
+    // Other threads continue, and a hole blocks a reader only until it is filled.
     const [position] = await survivor.call('append', 1, `round ${round} `);
     await until('holes are decided', () => tango.stats().log.decidedMark > position);
     assert.is((await tango.log.read(position)).kind, 'data');
@@ -136,7 +136,7 @@ attaching('takes back what a terminated worker held, again and again', async () 
     await tango.log.trimPrefix(position);
     await survivor.call('append', 20, 'more');
   }
-  // The dead hold no chunk: with the living gone and everything trimmed, (nearly) all are free.
+  // Dead threads hold no chunks: after the survivor leaves and the log is trimmed, nearly all are free.
   await survivor.call('close');
   await until('the survivor has left', () => tango.stats().attached === 1);
   for (let i = 0; i < 40; i++) await tango.log.append(new Uint8Array(8));
@@ -146,7 +146,7 @@ attaching('takes back what a terminated worker held, again and again', async () 
   );
 });
 
-attaching('ends appends with ERR_CLOSED when the owner closes', async () => {
+attaching('rejects appends with ERR_CLOSED when the owner closes', async () => {
   const tango = await openLog();
   const threads = await Promise.all([0, 1].map(() => startWorker(tango)));
   for (const thread of threads) await thread.call('startLoad', 100);
@@ -162,7 +162,7 @@ attaching('ends appends with ERR_CLOSED when the owner closes', async () => {
   }
 });
 
-attaching('ends blocking appends with ERR_CLOSED when the owner closes', async () => {
+attaching('fails blocking appends with ERR_CLOSED when the owner closes', async () => {
   const tango = await openLog();
   const thread = await startWorker(tango);
   const load = thread.call('loadSync', 100);
@@ -174,7 +174,7 @@ attaching('ends blocking appends with ERR_CLOSED when the owner closes', async (
   assert.is(await codeOf(thread.call('append', 1, 'late')), 'ERR_CLOSED');
 });
 
-attaching('refuses with ERR_CLOSED after the owner has closed', async () => {
+attaching('rejects with ERR_CLOSED after the owner has closed', async () => {
   const tango = await openLog();
   await tango.close();
   assert.is(await codeOf(attach(tango.handle)), 'ERR_CLOSED');
@@ -183,7 +183,7 @@ attaching('refuses with ERR_CLOSED after the owner has closed', async () => {
   assert.is(await codeOf(worker.call('attach')), 'ERR_CLOSED');
 });
 
-attaching('settles every attach that races with the owner closing, and close too', async () => {
+attaching('settles every attach and close that races with the owner closing', async () => {
   // Each round closes at another point of the handshake.
   for (const turns of someOf([...Array(20).keys()], 5)) {
     const tango = await openLog({ ...SMALL, logBytes: 64 * 1024, entryBytesMax: 64 });
@@ -198,7 +198,7 @@ attaching('settles every attach that races with the owner closing, and close too
   }
 });
 
-attaching('refuses what is no handle', async () => {
+attaching('rejects an invalid handle', async () => {
   const tango = await openLog({ ...SMALL, attachMax: 2 });
   const { handle } = tango;
   const wrong: unknown[] = [
@@ -224,12 +224,12 @@ attaching('refuses what is no handle', async () => {
   for (const [i, one] of wrong.entries()) {
     assert.is(await codeOf(attach(one as TangoHandle)), 'ERR_INVALID_ARGUMENT', `handle ${i}`);
   }
-  await until('no index is left behind', () => tango.stats().attached === 1);
+  await until('no thread index is leaked', () => tango.stats().attached === 1);
   const good = await attach(structuredClone(handle));
   await good.close();
 });
 
-attaching('refuses a handle with the secret of another log', async () => {
+attaching('rejects a handle with the secret of another log', async () => {
   const tango = await openLog();
   const other = await openLog();
   const { path } = tango.handle.registrar;
@@ -242,7 +242,7 @@ attaching('refuses a handle with the secret of another log', async () => {
   assert.is(await tango.log.append(new Uint8Array(1)), 0);
 });
 
-attaching('counts from zero for the next thread on the same index', async () => {
+attaching('resets the statistics for the next thread on the same index', async () => {
   const tango = await openLog({ ...SMALL, attachMax: 2 });
   for (let round = 0; round < 3; round++) {
     await until('the index is free', () => tango.stats().attached === 1);
@@ -255,14 +255,14 @@ attaching('counts from zero for the next thread on the same index', async () => 
   assert.is(tango.stats().all.appends, 15, 'sums keep what earlier threads counted');
 });
 
-attaching('lets a worker exit by itself once nothing is under way', async () => {
+attaching('lets a worker exit once no operation is in progress', async () => {
   const tango = await openLog();
   const worker = await startWorker(tango);
   await worker.call('append', 5, 'x');
   await worker.call('appendSync', 5, 'y');
   await worker.call('detach');
   assert.is(await soon('the worker exits', worker.exited), 0);
-  await until('its index comes back', () => tango.stats().attached === 1);
+  await until('its thread index is released', () => tango.stats().attached === 1);
 });
 
 attaching.run();

@@ -1,4 +1,4 @@
-/** For tests: a worker thread that attaches to a log and does what the test asks for. */
+/** Controls a worker thread (attach-worker.ts) that attaches to a log and executes the test's commands. */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { TangoError } from '../../common/tango-error.ts';
@@ -34,7 +34,7 @@ export class AttachedWorker {
     });
   }
 
-  /** A worker that is attached. */
+  /** Starts a worker and waits until it has attached. */
   static async start(handle: TangoHandle): Promise<AttachedWorker> {
     const started = new AttachedWorker(handle);
     await started.call('attach');
@@ -55,7 +55,7 @@ export class AttachedWorker {
     >;
   }
 
-  /** Ends the thread where it stands. */
+  /** Terminates the thread immediately. */
   async terminate(): Promise<void> {
     await this.worker.terminate();
   }

@@ -1,4 +1,4 @@
-/** For tests: a client of a log in which positions were granted, and nothing was written. */
+/** Creates a client of a test log in which the positions below `tail` are granted but unwritten. */
 import { sequencerActor } from '../../actors/actor-ids.ts';
 import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { firstProjection } from '../../actors/projection.ts';

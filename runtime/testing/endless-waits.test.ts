@@ -1,4 +1,4 @@
-/** A program that only waits for what no thread will do says so, once, and where it waits. */
+/** A program that only waits for changes that no thread can make prints one warning with the call site. */
 import { spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { suite } from 'uvu';
@@ -8,10 +8,10 @@ import { within } from '../../shared-memory/testing/within.ts';
 
 const DEADLINE_MS = 60_000;
 const INDEX_URL = new URL(`../../index${extname(import.meta.url)}`, import.meta.url).href;
-/** In the program: for this long no caller is told anything where others may still do something. */
+/** How long a program must run without a warning when something else could still end its wait. */
 const QUIET_MS = 7000;
 
-/** Before the log is loaded: the main thread looks at its waits ten times as often. */
+/** Code that runs before the log is loaded and makes the main thread check its waits ten times as often. */
 const OFTEN = `import timers from 'node:timers';
 const { setInterval } = timers;
 timers.setInterval = (look, ms) => setInterval(look, ms / 10);`;
@@ -19,7 +19,7 @@ timers.setInterval = (look, ms) => setInterval(look, ms / 10);`;
 const OPEN = `const { open } = await import(${JSON.stringify(INDEX_URL)});
 const tango = await open({ logBytes: 1 << 20 });`;
 
-/** A thread that waits for a change, and was forgotten. */
+/** A forgotten worker that waits for a change. */
 const WAITING = `const { parentPort, workerData } = require('node:worker_threads');
 import(${JSON.stringify(INDEX_URL)}).then(async ({ attach }) => {
   const tango = await attach(workerData);
@@ -27,7 +27,7 @@ import(${JSON.stringify(INDEX_URL)}).then(async ({ attach }) => {
   parentPort.postMessage('attached');
 });`;
 
-/** A thread that is attached, and stays so. */
+/** A worker that stays attached. */
 const ATTACHED = `const { parentPort, workerData } = require('node:worker_threads');
 import(${JSON.stringify(INDEX_URL)}).then(async ({ attach }) => {
   await attach(workerData);
@@ -35,7 +35,7 @@ import(${JSON.stringify(INDEX_URL)}).then(async ({ attach }) => {
   parentPort.postMessage('attached');
 });`;
 
-/** Runs a program until it ends, or has written something that contains `end`; what it has written. */
+/** Runs a program until it exits or prints `end`, and returns its output. */
 async function output(program: string, end: string, first = ''): Promise<string> {
   const args = ['--input-type=module', '-e', `${first}\n${OPEN}\n${program}`];
   const child = spawn(process.execPath, args, { stdio: 'pipe' });
@@ -59,7 +59,7 @@ async function output(program: string, end: string, first = ''): Promise<string>
 
 const waits = suite('endless waits');
 
-waits('are told, with the place of the call', async () => {
+waits('are reported with the call site', async () => {
   const programs = {
     until: 'async function forgotten() { await tango.until(() => undefined); }\nawait forgotten();',
     'a feed':
@@ -73,14 +73,14 @@ waits('are told, with the place of the call', async () => {
   await Promise.all(told);
 });
 
-inLongRun(waits)('are told if only forgotten threads have them', async () => {
+inLongRun(waits)('are reported if only forgotten workers are waiting', async () => {
   const program = `import { Worker } from 'node:worker_threads';
     const waiting = ${JSON.stringify(WAITING)};
     new Worker(waiting, { eval: true, execArgv: [], workerData: tango.handle });`;
   assert.match(await output(program, 'close the log'), /TANGO_ENDLESS_WAIT/);
 });
 
-inLongRun(waits)('hold their thread, and only as long as they wait', async () => {
+inLongRun(waits)('keep their thread alive only while they wait', async () => {
   const waiting = `setTimeout(() => console.log('meanwhile'), 200).unref();
     process.once('beforeExit', () => console.log('nothing left to do'));
     await tango.until(() => undefined, { signal: AbortSignal.timeout(400) }).catch(() => {});

@@ -1,4 +1,4 @@
-/** An open log that is not used costs nothing: a check of resources, not of speed. */
+/** An open log that is not in use consumes almost no CPU time. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
@@ -8,14 +8,14 @@ import type { Tango } from '../tango.ts';
 import { AttachedWorker } from './attached-worker.ts';
 
 const QUIET_MS = IS_LONG ? 1500 : 300;
-/** Before that, for what the load has left to do. */
+/** The delay before each measurement, so that leftover work can finish. */
 const SETTLE_MS = IS_LONG ? 300 : 100;
 const LOAD_MS = IS_LONG ? 500 : 100;
 const TRIES = 30;
-/** Of one core. */
+/** The maximum CPU usage, as a fraction of one core. */
 const SHARE_MAX = 0.05;
 const DEADLINE_MS = 20_000;
-/** Entries that are some load, however slow the machine. */
+/** The minimum number of entries in the load, however slow the machine is. */
 const TAIL_MIN = 300;
 
 const idle = suite('idle');
@@ -35,7 +35,7 @@ idle.after(async () => {
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Processor time of all threads of the process over a while, as a share of one core. */
+/** Measures the CPU time of the whole process over `ms`, as a fraction of one core. */
 async function share(ms: number): Promise<number> {
   const start = performance.now();
   const before = process.cpuUsage();
@@ -45,8 +45,9 @@ async function share(ms: number): Promise<number> {
 }
 
 /**
- * Some seconds after load V8 collects once more in the background, and beside other work all takes longer:
- * then a later while is quiet, where a thread that turns for nothing never is.
+ * Passes as soon as one measurement is quiet. V8 collects garbage in the background for some seconds after
+ * a load, and longer on a busy machine, so early measurements may be noisy. A spinning thread is never
+ * quiet.
  */
 async function checkQuiet(when: string): Promise<void> {
   const shares: string[] = [];
@@ -59,11 +60,11 @@ async function checkQuiet(when: string): Promise<void> {
   assert.unreachable(`${when}: ${shares.join(', ')} of a core`);
 }
 
-idle('rests while no thread asks for anything', async () => {
+idle('is idle while no thread makes a request', async () => {
   await checkQuiet('before the first append');
 });
 
-idle('rests again after load from every thread has stopped', async () => {
+idle('is idle again after load from every thread has stopped', async () => {
   const end = performance.now() + LOAD_MS;
   const payload = new Uint8Array(100);
   while (performance.now() < end || tango.log.tailSync() < TAIL_MIN) {
@@ -77,7 +78,7 @@ idle('rests again after load from every thread has stopped', async () => {
   assert.is(tango.stats().busy, 0);
 });
 
-idle('rests with a stream that is read to its end, and a log that was trimmed', async () => {
+idle('is idle after a stream is read to its end and the log is trimmed', async () => {
   const cursor = tango.log.stream(1);
   await cursor.sync();
   cursor.playSync(() => {});

@@ -1,6 +1,7 @@
 /**
- * What is explored. Everything in CONFIGURATIONS is explored to the end whenever the tests run, and
- * LONG_CONFIGURATIONS with EXPLORE=long. A, F, R, G: appenders, fillers, readers, reconfigurers.
+ * The configurations that the explorer checks exhaustively. The long test run explores all of
+ * CONFIGURATIONS, and EXPLORE=long adds LONG_CONFIGURATIONS. In the names, A, F, R and G count appenders,
+ * fillers, readers and reconfigurers.
  */
 
 import { homeIndexOf, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
@@ -27,26 +28,29 @@ export interface Configuration {
   readonly processes: readonly ProcessSpec[];
   /** How many processes may be killed between two steps. */
   readonly kills?: number;
-  /** How many may be killed in the sequencer's critical section. */
+  /** How many processes may be killed inside the sequencer's critical section. */
   readonly sequencerCrashes?: number;
-  /** Units whose thread may exit, one of them. */
+  /** The storage units whose thread may exit. At most one exits in an execution. */
   readonly unitCrashes?: readonly number[];
-  /** Changes the log before anything begins. */
+  /** Modifies the log before any process starts. */
   readonly prepare?: (memory: LogMemory) => void;
-  /** What each position has, if anything; undefined: the first process that comes decides. */
+  /** Returns the only entry allowed at a position. If omitted, the first writer decides. */
   readonly placedAt?: (position: number) => string;
-  /** Whether some process may wait for ever: for one that was killed. */
+  /** Whether a process may wait forever for a process that was killed. */
   readonly mayStall?: boolean;
 }
 
-/** A log of one chain: each unit and the sequencer at home on its own thread. No deadline ever passes. */
+/**
+ * Creates a log with one chain, where each unit and the sequencer has its own thread. Requests and
+ * operations never time out.
+ */
 export function logOf({ replicas, spares = 0, processes, prepare }: Configuration): ExploredLog {
   const log = new ExploredLog({
     storageUnits: replicas,
     spareUnits: spares,
     replicas,
     actorThreads: replicas + spares + 1,
-    // The last one is the supervisor's.
+    // The extra thread is the supervisor's.
     attachMax: processes.length + 1,
     slots: SLOTS,
     chunks: processes.length + 4,
@@ -66,7 +70,7 @@ const mailbox = { link: 'mailbox' } as const;
 const impatient = { takeovers: 1 } as const;
 const stream = { streams: [1] };
 
-/** The spare has had a life before: nothing of it may show. */
+/** Leaves junk in the spare, as if from an earlier use. Readers must never see that junk. */
 function usedSpare(memory: LogMemory): void {
   const { slots } = memory.unit(2);
   for (let address = 0; address < 4; address++) slots.tryJunk(address);

@@ -1,6 +1,6 @@
 /**
- * Configurations, explored to the end; small ones in `npm test`, the usual ones in `npm run test:long`,
- * the large ones too with EXPLORE=long. To repeat a way:
+ * Explores configurations exhaustively: the small ones in `npm test`, the standard ones in `npm run
+ * test:long`, and the large ones too with EXPLORE=long. To replay a trace:
  *
  *     CONFIGURATION='2A 1F' TRACE='a a b:dies f' node dist/runtime/testing/exploration/exploration.test.js
  */
@@ -21,7 +21,7 @@ import { Process } from './process.ts';
 const { CONFIGURATION, TRACE, EXPLORE } = process.env;
 const exploration = suite('exploration');
 
-/** Those of `npm test`. */
+/** The configurations that `npm test` explores. */
 const SMALL: ReadonlySet<string> = new Set([
   '1A 1F 1G',
   '1A 1G, 1 kill, sequencer crash, unit crash, spare',
@@ -47,7 +47,7 @@ function replay(configuration: Configuration, trace: string): void {
 }
 
 if (TRACE !== undefined && CONFIGURATION !== undefined) {
-  exploration(`the trace of ${CONFIGURATION}`, () => {
+  exploration(`replays the trace of ${CONFIGURATION}`, () => {
     const configuration = configurationOf(CONFIGURATION);
     assert.ok(configuration, 'such a configuration exists');
     replay(configuration, TRACE);
@@ -59,11 +59,14 @@ if (TRACE !== undefined && CONFIGURATION !== undefined) {
     const { name } = configuration;
     if (CONFIGURATION === undefined ? !isUsual && !SMALL.has(name) : CONFIGURATION !== name)
       continue;
-    exploration(`nothing goes wrong: ${configuration.name}`, () => explore(configuration));
+    exploration(`violates no invariant: ${configuration.name}`, () => explore(configuration));
   }
 }
 
-/** The same steps, all made by processes that live on, in one memory that is not put back. */
+/**
+ * Repeats a walk with uninterrupted processes and no memory restores, and compares the memory after each
+ * step.
+ */
 function makeAnew(configuration: Configuration, walk: ReturnType<Explorer['walk']>): void {
   const { processes } = configuration;
   const log = logOf(configuration);
@@ -82,7 +85,7 @@ const WALKS = IS_LONG ? 60 : 15;
 const WALKED = ['2A 1F 1G', '2G 1A 1F, different units', '1A 1R 1G, rebuild', '2A 1R'];
 
 for (const name of CONFIGURATION === undefined ? WALKED : []) {
-  exploration(`what is put together of steps is what processes do: ${name}`, () => {
+  exploration(`memoized steps match a real execution: ${name}`, () => {
     const configuration = configurationOf(name);
     assert.ok(configuration);
     const explorer = new Explorer(configuration);

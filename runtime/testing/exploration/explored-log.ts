@@ -1,7 +1,9 @@
 /**
- * The test log whose steps are taken in every order: it has no actors, its clients (paced-client.ts) serve
- * their own requests, and it can go back to an earlier memory. Each content that a part of the memory ever
- * had has a number, and a memory is a tuple of such numbers, so going back copies only what differs.
+ * The test log for exhaustive exploration. It has no actors, because its clients (paced-client.ts) serve
+ * their own requests, and it can restore an earlier memory state.
+ *
+ * The memory consists of parts (one buffer each). Every distinct content of a part gets a number, and a
+ * memory state is a tuple of these numbers, so a restore copies only the parts that differ.
  */
 import { LatestProjection } from '../../../actors/layout-store.ts';
 import {
@@ -17,7 +19,7 @@ export type MemoryId = number;
 export type Contents = readonly number[];
 
 export class ExploredLog extends TestLog {
-  /** Numbers of the parts behind the units, whose numbers are 0, 1, ... */
+  /** The part numbers that follow the storage units, which are parts 0, 1, ... */
   readonly sequencer: number;
   readonly layoutStore: number;
   readonly threads: number;
@@ -26,12 +28,12 @@ export class ExploredLog extends TestLog {
   readonly #flights: Int32Array;
   readonly #numbers: readonly Map<string, number>[];
   readonly #contents: readonly Buffer[][];
-  /** What the buffers hold now; undefined: unknown. */
+  /** The current content number of each buffer, or undefined if it is unknown. */
   readonly #held: (number | undefined)[];
   readonly #memories: Contents[] = [];
   readonly #ids = new Map<string, MemoryId>();
 
-  /** Objects can be used if `verdicts` is given: what their views share is then put back, too. */
+  /** With the `verdicts` option the log supports objects, and the memory that views share is restored too. */
   constructor(options: TestLogOptions) {
     super({ repairs: true, ...options });
     for (let i = 0; i < this.memory.threads.count; i++) this.memory.threads.claim(i, i + 1);
@@ -50,18 +52,18 @@ export class ExploredLog extends TestLog {
     this.#held = all.map(() => undefined);
   }
 
-  /** As many bits as there are parts. */
+  /** A bit mask that selects all parts. */
   get everything(): number {
     return (1 << this.#views.length) - 1;
   }
 
-  /** Announcements of a thread so far: its flights are told apart by itself alone. */
+  /** Sets a thread's flight counter. The counter only has to distinguish that thread's own flights. */
   setFlights(thread: number, count: number): void {
     const record = THREAD_TABLE_HEADER_BYTES + thread * THREAD_RECORD_BYTES;
     this.#flights[(record + FLIGHTS_OFFSET) / WORD_BYTES] = 2 * count;
   }
 
-  /** Puts the contents of a memory into the buffers. */
+  /** Restores a memory state into the buffers. */
   load(contents: Contents): void {
     this.latest = new LatestProjection(this.memory.layoutStore);
     for (let part = 0; part < contents.length; part++) {
@@ -73,12 +75,12 @@ export class ExploredLog extends TestLog {
     }
   }
 
-  /** What the buffers hold now. */
+  /** Records the current state of all buffers. */
   snapshot(): Contents {
     return this.#views.map((_, part) => this.#store(part));
   }
 
-  /** Number of what a part's buffer holds now. */
+  /** Returns the content number of a part's buffer, assigning a new number if necessary. */
   #store(part: number): number {
     const view = this.#views[part];
     const held = this.#held[part];
@@ -93,12 +95,12 @@ export class ExploredLog extends TestLog {
     return number;
   }
 
-  /** `contents` with the parts in `touched` as the buffers have them now. */
+  /** Returns a copy of `contents` in which the parts in the mask `touched` match the current buffers. */
   storeAll(contents: Contents, touched: number): Contents {
     return contents.map((number, part) => ((touched >> part) & 1 ? this.#store(part) : number));
   }
 
-  /** The explorer changes the buffers of these parts: what they hold is not known until they are stored. */
+  /** Marks the parts in the mask `touched` as modified. Their content is unknown until they are stored. */
   changed(touched: number): void {
     for (let part = 0; part < this.#held.length; part++) {
       if ((touched >> part) & 1) this.#held[part] = undefined;
@@ -117,7 +119,7 @@ export class ExploredLog extends TestLog {
     return this.#memories[memory];
   }
 
-  /** What a memory holds, part by part; without `contents` what the buffers hold. */
+  /** Returns the bytes of each part of `contents`, or of the current buffers if `contents` is omitted. */
   bytes(contents?: Contents): Buffer[] {
     if (contents === undefined) return this.#views.map((view) => Buffer.from(view));
     return contents.map((number, part) => this.#contents[part][number]);

@@ -1,7 +1,7 @@
 /**
- * Every way in which the processes of a small log can go: production procedures and production
- * steps, one access to one shared object at a time, and a death at every point. Breadth first, each
- * state once: the first violation found is one of the shortest.
+ * A model checker that tries every interleaving of the processes of a small log. It runs the production
+ * code, one access to one shared object per step, and may kill a process at any point. The search is
+ * breadth first and visits each state once, so the first violation found has a shortest trace.
  */
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import { retireChunksOf } from '../../../actors/log-memory.ts';
@@ -16,9 +16,9 @@ import { StateTable } from './state-table.ts';
 export interface Exploration {
   readonly states: number;
   readonly transitions: number;
-  /** States that nothing follows. */
+  /** The number of terminal states (states without a successor). */
   readonly ends: number;
-  /** Of these, the ones in which a process still waits. */
+  /** The number of terminal states in which a process is still waiting. */
   readonly stalls: number;
   readonly violation: Violation | undefined;
 }
@@ -37,13 +37,16 @@ export interface Walk {
   readonly bytes: readonly Buffer[];
 }
 
-/** What can happen to a process. */
+/** The kinds of transition that a process can make. */
 const Way = { STEP: 0, OVER: 1, DIES: 2, DIES_ENTERING: 3, DIES_LEAVING: 4, NOTICED: 5 } as const;
 type Way = (typeof Way)[keyof typeof Way];
 const WAY_NAMES = ['', ':over', ':dies', ':dies-entering', ':dies-leaving', ':noticed'];
 const WAYS = 8;
 
-/** A row: memory, a node a process, then what is left of the budgets. */
+/**
+ * A state is a row of integers: the memory id, one node per process, and the remaining fault budget. These
+ * constants are the cost of each fault in the packed budget.
+ */
 const KILL = 1;
 const SEQUENCER_CRASH = 1 << 4;
 const UNIT_CRASH = 1 << 8;
@@ -51,7 +54,7 @@ const UNIT_CRASH = 1 << 8;
 interface Taken {
   readonly next: NodeId;
   readonly memory: MemoryId;
-  /** As a death would leave it inside the sequencer's critical section: at its begin, at its end. */
+  /** The memory states left by a crash at the start and at the end of the sequencer's critical section. */
   readonly inLock: readonly MemoryId[];
 }
 
@@ -60,13 +63,18 @@ interface Follower {
   readonly row: Int32Array;
 }
 
-/** What follows a state; its rows are used again for the next one: there are millions. */
+/**
+ * The successors of a state. The rows are reused for the next state, because there are millions of states.
+ */
 class Followers {
   count = 0;
   readonly ways: number[] = [];
   readonly rows: Int32Array[] = [];
 
-  /** `row` in another memory, with another node of `process` (-1: none) and `cost` less to spend. */
+  /**
+   * Adds a copy of `row` with a new memory, a new node for `process` (-1 for no process) and `cost`
+   * deducted from the budget.
+   */
   add(way: number, row: Int32Array, memory: MemoryId, process: number, node: NodeId, cost: number) {
     const after = (this.rows[this.count] ??= new Int32Array(row.length));
     after.set(row);
@@ -84,10 +92,12 @@ export class Explorer {
   readonly #tree: ProcessTree;
   readonly #states: StateTable;
   readonly #views: LogView[] = [];
-  /** What is wrong with a memory alone; empty: nothing. */
+  /** The cached invariant violation of each memory state, or an empty string if it has none. */
   readonly #faulty: string[] = [];
   readonly #takenOf: Map<number, Taken>[] = [];
-  /** By what happens (the process that died, after these the unit), then by memory. */
+  /**
+   * Caches the memory state after a fault, indexed by fault (processes first, then units) and prior state.
+   */
   readonly #faults: Map<MemoryId, MemoryId>[] = [];
   readonly #following = new Followers();
   readonly #row: Int32Array<ArrayBuffer>;
@@ -109,7 +119,7 @@ export class Explorer {
     this.#row = new Int32Array(2 + processes.length);
   }
 
-  /** Goes every way. */
+  /** Explores all reachable states, stopping at the first violation. */
   explore(): Exploration {
     let violation: Violation | undefined;
     this.#begin();
@@ -125,14 +135,14 @@ export class Explorer {
     };
   }
 
-  /** Goes one way: the words of each transition, and the first violation. */
+  /** Replays one trace. Returns a description of each transition and the first violation. */
   replay(trace: readonly string[]): { words: string[]; what: string | undefined } {
     this.#begin();
     const words: string[] = [];
     let row = this.#states.row(0);
     for (const name of trace) {
       const follower = this.#followers(row).find(({ way }) => this.#nameOf(way) === name);
-      if (follower === undefined) return { words, what: `nothing is called ${name} here` };
+      if (follower === undefined) return { words, what: `no transition named ${name} is enabled` };
       words.push(this.#wordsOf(row, follower));
       const what = this.#check(row, follower.row);
       if (what !== undefined) return { words, what };
@@ -141,7 +151,7 @@ export class Explorer {
     return { words, what: this.#isEnd(row) ? this.#checkEnd(row) : undefined };
   }
 
-  /** A way that `choose` picks at random, without faults: what was done, and what came of it. */
+  /** Follows one fault-free path, picked by `choose`. Returns each step and the memory after it. */
   walk(choose: (count: number) => number): Walk[] {
     this.#begin();
     const walk: Walk[] = [];
@@ -169,7 +179,7 @@ export class Explorer {
     this.#states.add(row, -1, -1);
   }
 
-  /** Adds what follows `state`. */
+  /** Adds the successors of `state` and checks them. */
   #follow(state: number): Violation | undefined {
     const row = this.#states.row(state, this.#row);
     const following = this.#following;
@@ -201,7 +211,7 @@ export class Explorer {
     return ways.map((way, i) => ({ way, row: rows[i] }));
   }
 
-  /** Fills `followers` with what follows. */
+  /** Fills `followers` with the successors of `row`. */
   #find(row: Int32Array, followers: Followers): Followers {
     followers.count = 0;
     for (let process = 0; process < this.#tree.roots.length; process++) {
@@ -246,7 +256,7 @@ export class Explorer {
     add(Way.DIES_LEAVING, leaving, dead, SEQUENCER_CRASH);
   }
 
-  /** The step of `node` in a memory, looked up without looking at what the memory holds. */
+  /** Returns the step of `node` in a memory state. The result is cached by memory id. */
   #taken(node: NodeId, memory: MemoryId, over: boolean): Taken {
     const ofNode = (this.#takenOf[node] ??= new Map());
     const key = 2 * memory + Number(over);
@@ -273,7 +283,7 @@ export class Explorer {
     return this.#log.idOf(contents);
   }
 
-  /** The memory after something that no process of the log has done. */
+  /** Returns the memory state after `act`, an event that none of the explored processes causes. */
   #fault(before: MemoryId, kind: number, act: () => void): MemoryId {
     const faults = (this.#faults[kind] ??= new Map());
     const known = faults.get(before);
@@ -285,7 +295,7 @@ export class Explorer {
     return memory;
   }
 
-  /** Told of by the supervisor; what it had leased goes back. */
+  /** Acts as the supervisor: marks the thread as exited and retires its leased chunks. */
   #exit(thread: number, incarnation = this.#memory.threads.incarnation(thread)): void {
     this.#memory.threads.markExited(thread, incarnation);
     retireChunksOf(this.#memory, this.#flight, incarnation);

@@ -1,10 +1,10 @@
-/** The invariants, in the words in which a violation is reported. */
+/** The explorer's invariants. Each check returns a description of the violation, or undefined. */
 
 import { wrongChain } from '../simulation/log-scan.ts';
 import { completeAt, JUNK, type LogView, UNWRITTEN } from './log-view.ts';
 import type { Result } from './process.ts';
 
-/** Of a memory alone (I1, I4, I9). */
+/** Checks a single memory state (I1, I4, I9). */
 export function checkView(view: LogView): string | undefined {
   const seen = new Map<string, number>();
   for (const [position, { replicas }] of view.positions.entries()) {
@@ -18,7 +18,9 @@ export function checkView(view: LogView): string | undefined {
   return undefined;
 }
 
-/** Of a log that follows that of a cluster: each position has what it has there, or nothing. */
+/**
+ * Checks a log that follows a cluster's log: each position holds the cluster's entry or is above the tail.
+ */
 export function checkPlaces(
   view: LogView,
   placedAt: (position: number) => string,
@@ -31,7 +33,10 @@ export function checkPlaces(
   return undefined;
 }
 
-/** Of a step: what only grows, and what stays once it is decided (I2, I5, I7, I8). */
+/**
+ * Checks a transition: epochs and the tail never decrease, and decided positions never change (I2, I5, I7,
+ * I8).
+ */
 export function checkStep(before: LogView, after: LogView): string | undefined {
   if (after.epoch < before.epoch) return `the epoch fell: ${before.epoch}, ${after.epoch}`;
   if (after.tail < before.tail) return `the tail fell: ${before.tail}, ${after.tail}`;
@@ -47,7 +52,7 @@ export function checkStep(before: LogView, after: LogView): string | undefined {
   return undefined;
 }
 
-/** Of what processes were told (I2, I3, I6, I8). */
+/** Checks a result that was returned to a process (I2, I3, I6, I8). */
 export function checkResult(view: LogView, { kind, position, what }: Result): string | undefined {
   if (kind === 'failed') return `an operation failed: ${what}`;
   if (kind === 'refused') {
@@ -66,10 +71,7 @@ export function checkResult(view: LogView, { kind, position, what }: Result): st
   return is === what ? undefined : `position=${position} was read as ${what}, and is ${is}`;
 }
 
-/**
- * Of a state in which nothing goes on any more: every entry of the stream that readers can see is
- * known to the sequencer, in order (I11, I12).
- */
+/** Checks a terminal state: the sequencer knows every readable entry of the stream, in order (I11, I12). */
 export function checkEnd(view: LogView): string | undefined {
   if (!view.serves || view.lockOwner !== 0) return undefined;
   const inLog: number[] = [];

@@ -1,15 +1,15 @@
-/** What a memory holds, decoded: as much as the invariants are about. */
+/** Decodes the parts of a memory state that the invariants need. */
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
 import { heldAt, knownPositions } from '../simulation/log-scan.ts';
 import type { TestLog } from '../simulation/test-log.ts';
 
-/** Addresses of a storage unit: more than any configuration grants. */
+/** The number of addresses per storage unit. No configuration grants this many positions. */
 export const SLOTS = 16;
 export const UNWRITTEN = 'unwritten';
 export const JUNK = 'junk';
 
-/** A position as the latest projection says. */
+/** A position, resolved through the latest projection. */
 export interface PositionView {
   /** What each replica of the chain holds: a writer's entry, JUNK, 'trimmed' or UNWRITTEN. */
   readonly replicas: readonly string[];
@@ -24,7 +24,7 @@ export interface LogView {
   readonly lockOwner: number;
   /** Whether the sequencer serves the latest epoch. */
   readonly serves: boolean;
-  /** Latest positions of stream 1, as the sequencer has them. */
+  /** The latest positions of stream 1 according to the sequencer. */
   readonly stream: readonly number[];
 }
 
@@ -62,7 +62,7 @@ function positionOf(memory: LogMemory, map: ProjectionMap, position: number): Po
   return { replicas, streams };
 }
 
-/** What every reader gets at a position now; UNWRITTEN while that is not decided. */
+/** Returns what a read of the position returns now, or UNWRITTEN if the position is undecided. */
 export function completeAt(view: LogView, position: number): string {
   const { replicas } = view.positions[position];
   return replicas.length === 0 ? 'lost' : replicas[replicas.length - 1];

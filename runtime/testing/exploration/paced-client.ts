@@ -1,7 +1,7 @@
 /**
- * A production client of a small log that takes a step when it is told to: the access, pause or message that
- * it waits for, and on to the next one. For tests that try every order. They put the memory back and begin
- * anew millions of times, so there is no world around it, and it serves its own requests.
+ * A production log client that advances one step at a time: step() performs the pending memory access,
+ * pause or message and runs until the next one. Exhaustive tests restore the memory and restart clients
+ * millions of times, so the client runs without a simulator and serves its own requests.
  */
 import type { ActorContext } from '../../../actors/actor.ts';
 import { clientActor } from '../../../actors/actor-ids.ts';
@@ -17,14 +17,14 @@ export type Pending = { readonly atMs: number } & (
   | { readonly kind: 'request' | 'reply'; readonly message: Message }
 );
 
-/** Timers of the client (log-client.ts): requests to be repeated, and from 16 on pauses. */
+/** The client's timer ids (log-client.ts): 1 retries requests, and ids from 16 up end pauses. */
 const TIMER_REQUESTS = 1;
 const FIRST_PAUSE_TIMER = 16;
 
 export class PacedClient implements ActorContext {
   readonly self: number;
   readonly client: LogClient;
-  /** In the order in which it is due. */
+  /** The pending steps, ordered by due time. */
   readonly pending: Pending[] = [];
   readonly now: () => number;
 
@@ -43,7 +43,7 @@ export class PacedClient implements ActorContext {
     this.client.start(this);
   }
 
-  /** Takes the first step that is pending, whatever the time is. */
+  /** Performs the first pending step, even if it is not yet due. */
   step(): void {
     const next = this.pending.shift();
     assert(next !== undefined, 'only a client that waits for something takes a step');
@@ -59,7 +59,7 @@ export class PacedClient implements ActorContext {
   }
 
   send({ extra, ...fields }: Message): void {
-    // No actor is told about garbage.
+    // There are no actors to reclaim memory.
     if (fields.type === MessageType.UNIT_RECLAIM) return;
     const message = Object.assign(new Message(), fields);
     message.extra.set(extra);
@@ -67,7 +67,7 @@ export class PacedClient implements ActorContext {
   }
 
   after(delayMs: number, timer: number): void {
-    // No message is lost.
+    // Messages are never lost, so requests need no retries.
     if (timer === TIMER_REQUESTS) return;
     const kind = timer < FIRST_PAUSE_TIMER ? 'access' : 'pause';
     this.#add({ kind, timer, atMs: this.now() + delayMs });

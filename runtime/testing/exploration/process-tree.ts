@@ -1,7 +1,8 @@
 /**
- * The lives of all processes as a tree: a node is everything a process has seen so far, so equal
- * nodes act alike (prefix replay: a run is made anew from the memories that it has met). A step is
- * made once for each node and each content of the parts of the memory that it touches.
+ * The executions of all processes, stored as a tree. A node stands for everything that a process has
+ * observed so far, so equal nodes behave identically. A run is recreated by replaying the memory states on
+ * the path to its node. A step is executed only once per node and per content of the memory parts that it
+ * touches.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Contents, ExploredLog } from './explored-log.ts';
@@ -9,14 +10,14 @@ import { Process, type ProcessRun, type ProcessSpec, type Result } from './proce
 
 export type NodeId = number;
 
-/** 'dead': killed. 'gone': and every process was told. */
+/** 'dead' means that the process was killed, and 'gone' that its exit has also been announced. */
 export type NodeState = 'call' | 'pause' | 'ended' | 'dead' | 'gone';
 
 export interface Step {
   readonly next: NodeId;
-  /** Part and content, in turn. */
+  /** Alternating part numbers and content numbers. */
   readonly writes: readonly number[];
-  /** The same as they were when the sequencer's lock was taken, and when it was about to be free. */
+  /** The writes as of just after the sequencer's lock was acquired, and just before it was released. */
   readonly inLock: readonly (readonly number[])[];
 }
 
@@ -25,20 +26,20 @@ interface TreeNode {
   readonly state: NodeState;
   readonly results: readonly Result[];
   readonly parent: NodeId;
-  /** The memory in which the step to here was made first, and whether patience was over. */
+  /** The memory state in which the step to this node first ran, and whether the step was a timeout. */
   readonly contents: Contents;
   readonly over: boolean;
   readonly takeovers: number;
   readonly isWaiting: boolean;
-  /** The pause before, and what was seen from there to here. */
+  /** The previous pause node, and the observations made since then. */
   readonly pause: NodeId;
   readonly cycle: string;
-  /** The request that follows, once it is known. */
+  /** The next request, once it is known. */
   request: string | undefined;
   readonly memos: Memo[];
 }
 
-/** Steps of one node, by the contents of what they touch. */
+/** Caches the steps of one node, keyed by the contents of the parts that they touch. */
 class Memo {
   readonly #masks: number[] = [];
   readonly #steps = new Map<string, Step>();
@@ -66,7 +67,7 @@ function keyOf(mask: number, contents: Contents): string {
 }
 
 const NONE: NodeId = -1;
-/** Runs kept where they stand. */
+/** The maximum number of suspended runs that are cached to avoid replays. */
 const RUNS_MAX = 4000;
 
 export class ProcessTree {
@@ -76,10 +77,10 @@ export class ProcessTree {
   readonly #nodes: TreeNode[] = [];
   readonly #ids = new Map<string, NodeId>();
   readonly #runs = new Map<NodeId, ProcessRun>();
-  /** What without() answered, by node. */
+  /** The cached results of without(), by node. */
   readonly #without = { dead: [] as NodeId[], gone: [] as NodeId[] };
 
-  /** Begins all processes, in their order. Thread indexes from `firstThread`. */
+  /** Starts all processes in order, with thread indexes from `firstThread` up. */
   constructor(specs: readonly ProcessSpec[], log: ExploredLog, firstThread: number) {
     this.#log = log;
     this.processes = specs.map((spec, i) => new Process(spec, log, firstThread + i));
@@ -113,19 +114,19 @@ export class ProcessTree {
     return this.#nodes[node].results;
   }
 
-  /** Whether the process may lose its patience here. */
+  /** Returns true if the process may time out at this node and take over from another process. */
   mayTakeOver(node: NodeId): boolean {
     const { isWaiting, takeovers } = this.#nodes[node];
     return isWaiting && takeovers > 0;
   }
 
-  /** The process is killed, or its death was told: what it has seen does not matter any more. */
+  /** Returns the node of a process that is dead or gone. Only its results still matter. */
   without(node: NodeId, state: 'dead' | 'gone'): NodeId {
     const { process, results } = this.#nodes[node];
     return (this.#without[state][node] ??= this.#final(process, state, results));
   }
 
-  /** The step of `node` in this memory. */
+  /** Returns the step of `node` in the given memory state. */
   step(node: NodeId, contents: Contents, over: boolean): Step {
     const memo = this.#nodes[node].memos[Number(over)];
     const known = memo.find(contents);
@@ -135,7 +136,7 @@ export class ProcessTree {
     return step;
   }
 
-  /** The same in words, made anew. */
+  /** Executes the step again and returns its description. */
   words(node: NodeId, contents: Contents, over: boolean): string {
     const { words } = this.#make(node, contents, over);
     return words;
@@ -176,7 +177,7 @@ export class ProcessTree {
     const isNew = results.length > one.results.length;
     const cycle = isNew ? '' : `${one.state === 'pause' ? '' : `${one.cycle}; `}${text}`;
     const pause = one.state === 'pause' ? node : one.pause;
-    // The same seen between two pauses as between the two before: it goes round in a circle.
+    // The process observed the same as between the previous two pauses, so it is in a loop.
     if (state === 'pause' && pause !== NONE && !over && !isNew) {
       if (this.#nodes[pause].cycle === cycle) return pause;
     }
@@ -232,7 +233,7 @@ export class ProcessTree {
     return this.#nodes.push(node) - 1;
   }
 
-  /** A run that stands at `node`, made from the memories that it has met on its way. */
+  /** Recreates a run at `node` by replaying the memory states on the path to it. */
   #replay(node: NodeId): ProcessRun {
     const path: TreeNode[] = [];
     for (let at = node; at !== NONE; at = this.#nodes[at].parent) path.unshift(this.#nodes[at]);

@@ -10,32 +10,32 @@ import { SLOTS } from './log-view.ts';
 import { PacedClient } from './paced-client.ts';
 import { RecordedMemory, Recorder } from './recording.ts';
 
-/** What a process has learnt that others may rely on. */
+/** The result of an operation, which later states must be consistent with. */
 export interface Result {
-  /** 'refused': definitely not appended, for a reason. 'failed': for none. */
+  /** 'refused' is an expected error that guarantees no append. 'failed' is an unexpected error. */
   readonly kind: 'appended' | 'read' | 'refused' | 'failed';
   readonly position: number;
-  /** The entry's writer and sequence, 'junk', or the words of the error. */
+  /** The entry's writer and sequence number, 'junk', or the error message. */
   readonly what: string;
 }
 
 export type Tell = (result: Result) => void;
 
 export interface ProcessSpec {
-  /** A letter or two: its name in traces. */
+  /** The name in traces: a letter or two. */
   readonly name: string;
-  /** How often it loses its patience with others; 0 if left out. */
+  /** How many times the process may time out while it waits for others. Defaults to 0. */
   readonly takeovers?: number;
-  /** Whether it may be killed; true if left out. */
+  /** Whether the process may be killed. Defaults to true. */
   readonly mortal?: boolean;
-  /** May wait for ever: for something that need not happen. */
+  /** Whether the process may wait forever, because it waits for an event that need not happen. */
   readonly watches?: boolean;
-  /** 'mailbox': a request, and its reply, are steps of their own. 'direct' if left out. */
+  /** With 'mailbox', each request and each reply is a separate step. Defaults to 'direct'. */
   readonly link?: LinkKind;
   begin(client: LogClient, tell: Tell): void;
 }
 
-/** The clock stands still, but for the moments in which a process loses its patience. */
+/** How far the clock advances when a process times out. Otherwise the clock does not move. */
 const OVER_MS = 1000;
 
 export class Process {
@@ -54,18 +54,18 @@ export class Process {
     this.incarnation = this.memory.raw.threads.incarnation(thread);
   }
 
-  /** Begins it in the memory that the buffers hold. */
+  /** Starts a run of the process on the current contents of the buffers. */
   begin(): ProcessRun {
     return new ProcessRun(this);
   }
 }
 
-/** One life of a process, as far as it has come. */
+/** One execution of a process, suspended between steps. */
 export class ProcessRun {
   readonly results: Result[] = [];
-  /** The step taken last, in words: the request and its answer. */
+  /** A description of the last step: the request and its reply. */
   words = '';
-  /** The last request, without the answer. */
+  /** A description of the last request, without the reply. */
   request = '';
   #nowMs = 0;
   #steps = 0;
@@ -80,19 +80,19 @@ export class ProcessRun {
     this.#inFlight(() => spec.begin(this.#paced.client, (result) => this.results.push(result)));
   }
 
-  /** 'call': about to touch the memory. 'pause': waits for others. */
+  /** 'call' means that the next step accesses the memory, and 'pause' that the process waits for others. */
   get state(): 'call' | 'pause' | 'ended' {
     const [next] = this.#paced.pending;
     if (next === undefined) return 'ended';
     return next.kind === 'pause' ? 'pause' : 'call';
   }
 
-  /** Whether it waits for something that may take others too long. */
+  /** Whether the process is in a wait that can time out. */
   get isWaiting(): boolean {
     return this.state === 'pause' && this.#paced.pending[0].atMs > this.#nowMs;
   }
 
-  /** `over`: after a time that is too long for it. */
+  /** Performs the next step. If `over` is true, first advances the clock so that the wait times out. */
   step(over: boolean): void {
     this.request = '';
     this.words = over ? 'has waited for too long' : 'looks again';
@@ -101,7 +101,7 @@ export class ProcessRun {
     this.#inFlight(() => this.#paced.step());
   }
 
-  /** Every step is a flight of its own. */
+  /** Runs a step as a separate flight. */
   #inFlight(body: () => void): void {
     const { log, thread } = this.#process;
     log.setFlights(thread, ++this.#steps);
@@ -109,14 +109,17 @@ export class ProcessRun {
       body();
       assert(this.#paced.pending.length <= 1, 'a process waits for one thing');
     } catch (error) {
-      // An invariant of the production code that does not hold.
+      // An assertion in the production code failed.
       this.#paced.pending.length = 0;
       this.results.push({ kind: 'failed', position: -1, what: String(error) });
     }
     log.setFlights(thread, 0);
   }
 
-  /** The steps of units and sequencer: what they look at is no answer to the process. */
+  /**
+   * Serves unit and sequencer requests inline. Only the replies are recorded as observations, not the
+   * memory reads that produce them.
+   */
   #serveHere(): void {
     const { memory, recorder, log, incarnation } = this.#process;
     const capacity = { limit: () => SLOTS };

@@ -1,4 +1,4 @@
-/** What processes of an explored log do. Each begins at any time. */
+/** The kinds of process in an explored log. Each process may start at any point. */
 import type { UnitId } from '../../../actors/actor-ids.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryPlacer } from '../../cluster/entry-placer.ts';
@@ -15,7 +15,7 @@ import type { ProcessSpec, Tell } from './process.ts';
 
 type Traits = Pick<ProcessSpec, 'takeovers' | 'mortal' | 'watches' | 'link'>;
 
-/** Appends once, or `times` one after the other, to `streams`. */
+/** Appends `times` entries to `streams`, one after the other. */
 export function appender(
   name: string,
   { streams = [], times = 1, ...traits }: Traits & { streams?: number[]; times?: number } = {},
@@ -42,7 +42,7 @@ export function appender(
   };
 }
 
-/** Every unit that the entry was staged in has left the log. */
+/** Returns true if the append failed because every unit that staged the entry has left the log. */
 function isRefusal(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED' && !('position' in error);
 }
@@ -73,17 +73,17 @@ function process(
   };
 }
 
-/** Writer of all entries that gateways place. */
+/** The writer id of all entries that gateways place. */
 const ELSEWHERE = 1000;
 
-/** What position has what, in a log that only gateways append to. */
+/** Returns the identity of the entry at a position, in a log that only gateways append to. */
 export function placedAt(position: number): string {
   return identityOf(ELSEWHERE, position + 1);
 }
 
 /**
- * The gateway of a log that follows that of a cluster: places `count` entries, from the first on. `after`:
- * begins when the process that many places before it has exited.
+ * The gateway of a log that follows a cluster's log. It places `count` entries, starting at position 0.
+ * With `after`, it first waits for the process that many places earlier in the list to exit.
  */
 export function placer(
   name: string,
@@ -116,7 +116,7 @@ function tellEntry(tell: Tell, entry: LogEntry): void {
   tell({ kind: 'read', position, what });
 }
 
-/** Decides `positions` below the tail, as a hole filler does. */
+/** Fills the `positions` that are below the tail, as the hole filler does. */
 export function filler(
   name: string,
   positions: readonly number[],
@@ -129,7 +129,7 @@ export function filler(
   });
 }
 
-/** Reads `positions`; those at or above the tail are passed over. */
+/** Reads the `positions` that are below the tail. */
 export function reader(
   name: string,
   positions: readonly number[],
@@ -142,7 +142,7 @@ export function reader(
   });
 }
 
-/** Takes `unit` for lost, rightly or not, as long as its chains have another replica. */
+/** Removes `unit` as lost, whether or not it is, unless it is the only replica of a chain. */
 export function replacer(name: string, unit: UnitId, traits: Traits = {}): ProcessSpec {
   return process(name, traits, function* (client) {
     yield* reconfigure(client, withoutUnit(unit));
@@ -159,7 +159,7 @@ function withoutUnit(unit: UnitId): Plan {
   };
 }
 
-/** Names a new sequencer. */
+/** Replaces the sequencer. */
 export function sequencerReplacer(name: string, traits: Traits = {}): ProcessSpec {
   const plan: Plan = ({ map }) =>
     map.projection.sequencerSince === 1 ? { sequencer: 'replace' } : undefined;
@@ -168,7 +168,7 @@ export function sequencerReplacer(name: string, traits: Traits = {}): ProcessSpe
   });
 }
 
-/** The monitor: waits for something to go wrong, and brings the log back, once. */
+/** Acts as the monitor: waits for a failure and repairs the log once. */
 export function repairer(name: string, traits: Traits = {}): ProcessSpec {
   return process(name, { ...traits, watches: true }, function* (client) {
     while (diagnose(client) === undefined && !isSealed(client)) yield* pause(0);
@@ -176,7 +176,7 @@ export function repairer(name: string, traits: Traits = {}): ProcessSpec {
   });
 }
 
-/** Takes `unit` for lost, and copies to the spare what it is owed. */
+/** Removes `unit` as lost and rebuilds its data on the spare. */
 export function restorer(name: string, unit: UnitId, traits: Traits = {}): ProcessSpec {
   return process(name, traits, function* (client) {
     yield* reconfigure(client, withoutUnit(unit));

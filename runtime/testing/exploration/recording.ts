@@ -1,7 +1,7 @@
 /**
- * What a process has seen of the shared memory. Its views are wrapped so that every answer it gets
- * is noted: two runs of deterministic code that were given the same answers are at the same place.
- * Which parts of the memory were touched is noted as well: elsewhere nothing can have mattered.
+ * Records what a process observes in shared memory. The process's memory views are wrapped so that every
+ * value read is recorded: two runs of deterministic code that read the same values are in the same state.
+ * The touched parts of the memory are recorded too, because no other part can have affected the step.
  */
 import { type UnitId, unitId, unitIndex } from '../../../actors/actor-ids.ts';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -11,9 +11,9 @@ import { WORD_BYTES } from '../../../shared-memory/words.ts';
 import type { ExploredLog } from './explored-log.ts';
 
 export class Recorder {
-  /** A bit a part. */
+  /** A bit mask of the touched parts. */
   touched = 0;
-  /** Above 0: what is looked at is no answer to the process. */
+  /** While this is above 0, values are not recorded. */
   muted = 0;
   #notes: string[] = [];
 
@@ -31,16 +31,19 @@ export class Recorder {
     this.#notes.push(typeof value === 'object' ? JSON.stringify(value) : String(value));
   }
 
-  /** Everything noted since begin(). */
+  /** Everything recorded since begin(). */
   get text(): string {
     return this.#notes.join(' ');
   }
 }
 
-/** What is noted instead of a method's result. */
+/** By method name, a function that maps the method's result to the value to record. */
 type Notes = Record<string, (result: unknown) => unknown>;
 
-/** `target` with every call and every plain property noted; `parts` replace properties. */
+/**
+ * Wraps `target` so that method results and primitive properties are recorded. `parts` overrides
+ * properties.
+ */
 function watched<T extends object>(
   target: T,
   part: number,
@@ -63,10 +66,10 @@ function watched<T extends object>(
       const known = methods.get(key) ?? parts[key as keyof T];
       if (known !== undefined) return known;
       recorder.touch(part);
-      // The target itself as receiver: its private fields are not the proxy's.
+      // Use the target as the receiver, because the proxy does not have its private fields.
       const value: unknown = Reflect.get(target, key, target);
       if (typeof value === 'function') {
-        // Looked up when called: a view's own method may be replaced.
+        // Wrap the method on first use, because a view's method may have been replaced since construction.
         const method = wrap(key, value as (...args: unknown[]) => unknown);
         methods.set(key, method);
         return method;
@@ -79,7 +82,7 @@ function watched<T extends object>(
 
 function watchedUnit(unit: UnitMemory, part: number, recorder: Recorder): UnitMemory {
   const { reader, slots, chunks } = unit;
-  // The bytes of the entry are what was read of it, whichever process looks at them later.
+  // Record the entry's bytes too, because the process may read them later.
   const located = (outcome: unknown): unknown => {
     if (reader.entryOffset === 0) return outcome;
     const end = reader.payloadOffset + reader.payloadBytes;
@@ -93,11 +96,11 @@ function watchedUnit(unit: UnitMemory, part: number, recorder: Recorder): UnitMe
   });
 }
 
-/** One process's views on the log. */
+/** One process's recorded views of the log's memory. */
 export class RecordedMemory extends LogMemory {
-  /** The same, unnoticed by the others. */
+  /** The same memory, without recording. */
   readonly raw: LogMemory;
-  /** Told inside the sequencer's critical section: it was entered, or is about to be left. */
+  /** Called just after the sequencer's lock is acquired, and just before it is released. */
   onLock: (leaving: boolean) => void = () => {};
   readonly #watched: readonly UnitMemory[];
 
@@ -114,7 +117,7 @@ export class RecordedMemory extends LogMemory {
     for (const one of [sequencer, this.raw.sequencer]) this.#watchLock(one);
     replace('sequencer', watched(sequencer, log.sequencer, recorder));
     replace('layoutStore', watched(layoutStore, log.layoutStore, recorder));
-    // Between two steps no process is in flight; the counts are the explorer's.
+    // The explorer sets the flight counters, so record only whether a thread is in flight.
     const isOn = (count: unknown): unknown => (count as number) & 1;
     replace('threads', watched(threads, log.threads, recorder, {}, { flight: isOn }));
     replace('homes', watched(homes, log.homes, recorder));

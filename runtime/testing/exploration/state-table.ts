@@ -1,6 +1,6 @@
 /**
- * The states found so far, each a row of integers: told apart exactly, in the order in which they
- * were found, each with the transition that found it first. Breadth first, so ways are shortest.
+ * The set of visited states, in discovery order. Each state is a row of integers, is compared exactly, and
+ * stores the transition that first reached it. The search is breadth first, so these paths are shortest.
  */
 const FIRST_CAPACITY = 1 << 12;
 const EMPTY = 0;
@@ -10,7 +10,7 @@ export class StateTable {
   #rows: Int32Array;
   #parents: Int32Array;
   #ways: Int32Array;
-  /** 1 + state, open addressing. */
+  /** An open-addressing hash table that stores 1 + state. */
   #index: Int32Array;
   #count = 0;
 
@@ -26,7 +26,7 @@ export class StateTable {
     return this.#count;
   }
 
-  /** A copy of the state's row: `into`, if that is given. */
+  /** Copies the state's row into `into` and returns it. */
   row(state: number, into = new Int32Array(this.#width)): Int32Array {
     const first = state * this.#width;
     for (let i = 0; i < this.#width; i++) into[i] = this.#rows[first + i];
@@ -41,7 +41,7 @@ export class StateTable {
     return this.#ways[state];
   }
 
-  /** The state of `row`, or -1 - state if it was there already. */
+  /** Adds `row` and returns its state number. Returns -1 - state if the row is already present. */
   add(row: Int32Array, parent: number, way: number): number {
     let at = this.#hash(row, 0) & (this.#index.length - 1);
     for (; this.#index[at] !== EMPTY; at = (at + 1) & (this.#index.length - 1)) {

@@ -1,7 +1,7 @@
 /**
- * An actor of a simulated log as its thread runs it: every step is in the thread's flight, what it
- * sends goes to the home of the receiver at that moment, its clock may be wrong, and now and then the
- * thread stalls in the middle of a step, in flight, with what it has seen growing old.
+ * Runs an actor of a simulated log as its thread would. Every step runs inside the thread's flight, and
+ * messages go to the receiver's current host thread. The actor's clock may be skewed, and the thread may
+ * stall in the middle of a step, in flight, so that what it has read becomes stale.
  */
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
 import type { ActorId } from '../../../actors/message.ts';
@@ -12,25 +12,27 @@ import { assert } from '../../../shared-memory/assert.ts';
 import type { SimulatedMemory } from './simulated-memory.ts';
 import type { SimulatedThread } from './simulated-thread.ts';
 
-/** Stalls within steps: how often, and how long at most. */
+/** Configures mid-step stalls: their probability and their maximum duration. */
 export interface Tears {
   readonly random: Random;
-  /** Changes when faults end. */
+  /** Mutable, so that it can be reset when fault injection ends. */
   rate: number;
   readonly longestMs: number;
 }
 
-/** Time that passes within steps, so that long work is broken off: how often from one look to the next. */
+/**
+ * Makes time pass within a step, so that long work has to yield. `rate` is the probability per clock read.
+ */
 export interface Slowness {
   readonly random: Random;
-  /** Changes when faults end. */
+  /** Mutable, so that it can be reset when fault injection ends. */
   rate: number;
 }
 
 export interface HostedActorOptions {
   readonly inner: Actor;
   readonly thread: SimulatedThread;
-  /** The world's name for the receiver of a message. */
+  /** Returns the simulator's id for the receiver of a message. */
   readonly route: (to: ActorId, type: number) => ActorId;
   readonly memory: SimulatedMemory | undefined;
   readonly tears: Tears | undefined;
@@ -38,10 +40,12 @@ export interface HostedActorOptions {
 }
 
 const TIMER_TORN = 0x7fff_0000;
-/** From here on: a client's steps on shared memory, and the ends of its pauses (procedure-runs.ts). */
+/**
+ * Timers from this id up are a client's shared-memory steps and the ends of its pauses (procedure-runs.ts).
+ */
 const TIMER_PACED = 15;
 const SHORTEST_TEAR_MS = 0.05;
-/** More than a turn may take. */
+/** Longer than an actor may run without yielding. */
 const SLOW_MS = 3;
 
 type Step =
@@ -53,13 +57,13 @@ export class HostedActor implements Actor, ActorContext {
   readonly role: string;
   readonly inner: Actor;
   readonly thread: SimulatedThread;
-  /** Milliseconds that its clock is ahead. */
+  /** How far the actor's clock is ahead, in milliseconds. */
   skewMs = 0;
-  /** That passed within steps. */
+  /** The total time added within steps, in milliseconds. */
   #slowMs = 0;
   readonly #options: HostedActorOptions;
   readonly #message = new Message();
-  /** The step that stalls, then those that wait for it. */
+  /** The stalled step, followed by the steps queued behind it. */
   readonly #waiting: Step[] = [];
   #context: ActorContext | undefined;
 
@@ -70,7 +74,7 @@ export class HostedActor implements Actor, ActorContext {
     this.role = options.inner.role;
   }
 
-  /** A call of the application on this thread; it waits for the end of a stall. */
+  /** Runs an application call on this thread, deferring it until a stall ends. */
   within(call: () => void): void {
     if (this.#waiting.length > 0) this.#waiting.push({ call });
     else call();
@@ -140,7 +144,7 @@ export class HostedActor implements Actor, ActorContext {
     return tears?.random.chance(tears.rate) ?? false;
   }
 
-  /** Looks now, acts later. */
+  /** Stalls a step: freezes what the thread reads now, and runs the step later with those stale values. */
   #tear(step: Step): void {
     const { tears, memory } = this.#options;
     assert(tears !== undefined && memory !== undefined, 'there is something to look at');
@@ -176,7 +180,7 @@ function stepOf(message: Message): Step {
   return { message: words };
 }
 
-/** Requests that are served, by what a seal decides. */
+/** Returns true for requests whose outcome depends on a seal. */
 function isDecisive(type: number): boolean {
   return type === MessageType.SEQUENCER_NEXT || (type >= MessageType.UNIT_WRITE && type % 2 === 0);
 }

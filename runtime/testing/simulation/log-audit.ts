@@ -1,5 +1,5 @@
 /**
- * Looks at a whole simulated log once all is well: decides every position, compares the replicas,
+ * Audits a whole simulated log after the faults have ended: decides every position, compares the replicas,
  * and compares the playback of each stream with a scan of the log (protocol.md#chain-order, #backpointers).
  */
 import { slowTailOf } from '../../../actors/log-memory.ts';
@@ -27,25 +27,28 @@ const DELETED: Wanted = { outcomes: [SlotOutcome.JUNK, SlotOutcome.TRIMMED], wor
 const decoder = new TextDecoder();
 
 export interface AuditOptions {
-  /** Of the clients. */
+  /** The clients' stream players. */
   readonly players: readonly StreamPlayer[];
   /** Positions granted for each stream. */
   readonly grants: ReadonlyMap<StreamId, readonly Position[]>;
   readonly streams: readonly StreamId[];
-  /** Positions may have no replica left. */
+  /** Whether a position may have lost all its replicas. */
   readonly mayLose: boolean;
-  /** Positions were granted a second time: a client that has played up to them knows of the first alone. */
+  /**
+   * Whether positions may have been granted twice. A client that has played past them knows only the first
+   * grant.
+   */
   readonly grantsAnew: boolean;
 }
 
-/** Returns what each position holds. */
+/** Audits the log and returns the final state of each position. */
 export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptions): FinalState[] {
   const { players, grants, streams, mayLose, grantsAnew } = options;
   checkChains(log);
-  // As the hole filler does for a trimmer that died.
+  // Finish any trim whose client died, as the hole filler does.
   log.ran(auditor, (client) => trimPrefix(client, log.memory.sequencer.trimMark()));
   const entries: (LogEntry | undefined)[] = [];
-  // What was granted anew may be decided above the tail by clients that know the one before.
+  // If positions are granted twice, a client with the first grant may have decided one above the tail.
   const end = grantsAnew ? Math.max(log.tail, slowTailOf(log.memory, log.map())) : log.tail;
   for (let position = 0; position < end; position++) {
     entries.push(decided(log, auditor, position, mayLose));
@@ -59,7 +62,7 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
   const isWhole = !entries.includes(undefined);
   for (const stream of streams) {
     const scanned = scannedPositions(entries, stream);
-    // What is lost may be part of any stream: a client that plays over it is told so.
+    // A lost position could belong to any stream, so playback across it fails.
     if (isWhole) {
       const player = new StreamPlayer(log.clients[auditor], stream);
       log.ran(auditor, () => player.play(true));
@@ -78,7 +81,10 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
   });
 }
 
-/** Undefined: every replica is lost, and the reader is told so. */
+/**
+ * Decides a position and returns its entry. Returns undefined if the fill reports that all replicas are
+ * lost.
+ */
 function decided(
   log: SimulatedLog,
   auditor: number,
@@ -94,7 +100,7 @@ function decided(
   return undefined;
 }
 
-/** The stream state of a new sequencer is what a scan finds (I12). */
+/** Checks that a new sequencer rebuilds the same stream state that a scan finds (I12). */
 function checkRebuilt(
   log: SimulatedLog,
   auditor: number,
@@ -107,7 +113,7 @@ function checkRebuilt(
   for (const stream of streams) {
     const scanned = scannedPositions(entries, stream);
     const positions = knownPositions(log.memory, stream).filter((position) => position >= trimmed);
-    // A checkpoint also knows positions that were issued and became junk, as the sequencer does.
+    // Like the sequencer, a checkpoint also lists positions that were granted and became junk.
     const built = positions.filter((position) => entries[position]?.kind === 'data');
     const isFull = positions.length === sizes.backpointers;
     const expected = scanned.reverse().slice(0, isFull ? built.length : sizes.backpointers);
@@ -117,9 +123,10 @@ function checkRebuilt(
 }
 
 /**
- * A written prefix with a single value, then an unwritten suffix; a trim under way may have reached any
- * of them, since a rebuilt copy is trimmed first. Junk is deleted from the start
- * (protocol.md#write-once): a unit may have forgotten which of the two it was.
+ * Checks that each chain is a written prefix with a single value, followed by an unwritten suffix. Trimmed
+ * replicas are ignored: a trim in progress may have reached any replica, because a rebuilt copy is trimmed
+ * first. Junk counts as deleted from the start (protocol.md#write-once), so a unit may report it as
+ * trimmed.
  */
 function checkChains(log: SimulatedLog): void {
   for (let position = 0; position < log.tail; position++) {
@@ -129,7 +136,7 @@ function checkChains(log: SimulatedLog): void {
   }
 }
 
-/** A client's reader was given every entry that is still there, up to where it has played. */
+/** Checks that a player received every surviving entry below the position it has played to. */
 function checkPlayer(player: StreamPlayer, scanned: readonly Position[]): void {
   const played = new Set(player.positions);
   for (const position of scanned) {
@@ -138,7 +145,7 @@ function checkPlayer(player: StreamPlayer, scanned: readonly Position[]): void {
   }
 }
 
-/** Which ways a playback had to take, from what the positions hold. */
+/** Marks the rare playback paths that the final contents of the positions imply. */
 function markWalks(log: SimulatedLog, entries: Scan, granted: readonly Position[]): void {
   const first = granted.findIndex((position) => entries[position]?.kind === 'data');
   if (first < 0) return;

@@ -51,12 +51,12 @@ const BAD: readonly Bad[] = [
   },
   {
     rule: 'b',
-    what: 'an append below another that had returned before it began',
+    what: 'an append placed below one that returned before it began',
     operations: history(['append', 1, 2, 7, 'ok', 'a'], ['append', 3, 4, 6, 'ok', 'b']),
   },
   {
     rule: 'b',
-    what: 'the same for an append whose place is known from a read only',
+    what: 'an out-of-order append whose position is known only from a read',
     operations: history(
       ['append', 1, 2, 7, 'ok', 'a'],
       ['append', 3, Infinity, -1, 'unknown', 'b'],
@@ -89,7 +89,7 @@ const BAD: readonly Bad[] = [
   },
   {
     rule: 'd',
-    what: 'a value whose append had failed for certain',
+    what: 'a value whose append definitely failed',
     operations: history(['append', 1, 2, -1, 'failed', 'a'], ['read', 3, 4, 0, 'value', 'a']),
   },
   {
@@ -103,12 +103,12 @@ const BAD: readonly Bad[] = [
   },
   {
     rule: 'e',
-    what: 'nothing at a position that was acknowledged before',
+    what: 'an unwritten read at an acknowledged position',
     operations: history(A, ['read', 5, 6, 0, 'unwritten']),
   },
   {
     rule: 'e',
-    what: 'nothing at a position below a tail that was told before',
+    what: 'an unwritten read below a previously returned tail',
     operations: history(['tail', 1, 2, 5, 'ok'], ['read', 3, 4, 4, 'unwritten']),
   },
   {
@@ -118,7 +118,7 @@ const BAD: readonly Bad[] = [
   },
   {
     rule: 'g',
-    what: 'a tail that goes back',
+    what: 'a tail that decreases',
     operations: history(['tail', 1, 2, 5, 'ok'], ['tail', 3, 4, 4, 'ok']),
   },
   {
@@ -151,7 +151,7 @@ const BAD: readonly Bad[] = [
   },
   {
     rule: 'i',
-    what: 'a value that is trimmed and was trimmed by no client',
+    what: 'a value that reads as trimmed although no client trimmed it',
     operations: history(A, B, ['trim', 9, 10, 1, 'ok'], ['read', 11, 12, 0, 'trimmed']),
   },
 ];
@@ -169,7 +169,7 @@ checker('accepts concurrent appends in any order', () => {
   );
 });
 
-checker('accepts an unknown append that is there and one that is not', () => {
+checker('accepts that an append with an unknown outcome is present or absent', () => {
   const operations = history(
     ['append', 1, 2, -1, 'unknown', 'a'],
     ['append', 3, Infinity, -1, 'unknown', 'b'],
@@ -177,7 +177,7 @@ checker('accepts an unknown append that is there and one that is not', () => {
   assert.equal(rulesOf(operations, ['junk', { value: 'a' }]), []);
 });
 
-checker('accepts what overlaps: a read during a trim, an empty one during an append', () => {
+checker('accepts a read during a trim, and an unwritten read during an append', () => {
   const operations = history(
     ['append', 1, 6, 0, 'ok', 'a'],
     ['read', 2, 3, 0, 'unwritten'],
@@ -199,7 +199,7 @@ checker('accepts junk that reads as trimmed below a trim', () => {
   assert.equal(rulesOf(operations, ['trimmed', 'trimmed']), []);
 });
 
-checker('accepts a long legal history, and rejects it with two values exchanged', () => {
+checker('accepts a long legal history, and rejects it after one read is altered', () => {
   const random = new Random(1);
   const operations: LoggedOperation[] = [];
   const total = IS_LONG ? 50_000 : 5000;

@@ -1,16 +1,16 @@
 /**
- * Checks a history of operations against the contract of the log. Positions are witnesses of the
- * order and values are unique, so no search is needed: sorting is all, O(n log n).
+ * Checks a history of operations against the log's contract. Positions reveal the order and values are
+ * unique, so the check needs no search, only sorting: O(n log n).
  */
 
-/** 'play': an entry handed on by playback. It may come from a cache, where no trim reaches it. */
+/** 'play' is an entry delivered by playback. It may come from a cache, which trims do not affect. */
 export type OperationKind = 'append' | 'read' | 'play' | 'trim' | 'trim prefix' | 'tail';
 
 /**
- * What came back.
- *   append        'ok' with the position · 'failed': it is not in the log · 'unknown'
- *   read, play    'value' · 'junk' · 'trimmed' · 'unwritten' · 'failed': it told nothing
- *   trim, tail    'ok' · 'failed': a trim may have taken place
+ * The outcome of an operation, by kind:
+ *   append        'ok' with the position · 'failed' (not in the log) · 'unknown'
+ *   read, play    'value' · 'junk' · 'trimmed' · 'unwritten' · 'failed' (no information)
+ *   trim, tail    'ok' · 'failed' (a trim may still have taken effect)
  */
 export type OperationOutcome =
   | 'ok'
@@ -21,35 +21,36 @@ export type OperationOutcome =
   | 'failed'
   | 'unknown';
 
-/** A fill that returns what it decided is a read. */
+/** One operation of a history. A fill that returns the decided entry is recorded as a read. */
 export interface LoggedOperation {
   readonly kind: OperationKind;
   readonly client: number;
-  /** Moments on one clock that is equal for all clients; no two are equal. */
+  /** The time of the call. All clients share one logical clock, and all timestamps are distinct. */
   readonly call: number;
-  /** Infinity for an operation whose client died. */
+  /** The time of the return, or Infinity if the client died. */
   readonly return: number;
-  /** Of the entry; for 'tail' the tail; for 'trim prefix' the first position that stays. */
+  /** The entry's position. For 'tail' it is the tail, and for 'trim prefix' the first retained position. */
   readonly position: number;
   /** The payload appended or read; unique for each append. */
   readonly value: string;
   readonly outcome: OperationOutcome;
 }
 
-/** What a position holds in the end; 'lost': unknown, for no replica is left. */
+/** The final content of a position. 'lost' means that it is unknown, because no replica is left. */
 export type FinalState = 'unwritten' | 'junk' | 'trimmed' | 'lost' | { readonly value: string };
 
 /**
- * a  two appends acknowledged at one position
- * b  an append that began after another returned lies below it
- * c  reads of one position disagree with each other or with the acknowledged append
- * d  a value that no client had appended by then, that failed, or that is at two positions
- * e  nothing at a position that is known to be decided
- * f  a tail at or below an acknowledged position
- * g  a tail that goes back
- * h  in the end a position below the tail is undecided, or is not what was seen there
- * i  a trimmed position has a value again, or is trimmed without a trim. Junk is deleted from the
- *    start (protocol.md#write-once), so a trim above it may make it read as trimmed.
+ * The violations that the checker reports:
+ *   a  two appends are acknowledged at one position
+ *   b  an append is placed below one that returned before it began
+ *   c  reads of one position disagree with each other or with the acknowledged append
+ *   d  a value is read that was not yet appended, whose append failed, or that is at two positions
+ *   e  a position that is known to be decided reads as unwritten
+ *   f  a tail is at or below an acknowledged position
+ *   g  a tail decreases
+ *   h  at the end, a position below the tail is undecided or differs from what was observed there
+ *   i  a trimmed position has a value again, or is trimmed without a trim. Junk counts as deleted from
+ *      the start (protocol.md#write-once), so a trim above it may make it read as trimmed.
  */
 export type Rule = 'a' | 'b' | 'c' | 'd' | 'e' | 'f' | 'g' | 'h' | 'i';
 
@@ -58,7 +59,11 @@ export interface Violation {
   readonly text: string;
 }
 
-/** `final`: what each position below the final tail holds, if the log could be looked at. */
+/**
+ * Returns all violations in a history.
+ *
+ * @param final The content of each position below the final tail, if the log could be inspected.
+ */
 export function checkLog(
   history: readonly LoggedOperation[],
   final?: readonly FinalState[],
@@ -79,7 +84,7 @@ export function checkLog(
 
 type Report = (rule: Rule, text: string) => void;
 
-/** What is known of each position: the one thing it holds or held. */
+/** The single known content of each position. */
 type Places = ReadonlyMap<number, string>;
 
 const JUNK = '(junk)';
@@ -115,7 +120,7 @@ function placesOf(history: readonly LoggedOperation[], report: Report): Places {
   return places;
 }
 
-/** Rule b: from the highest position down, no append begins after one above it has returned. */
+/** Rule b: no append begins after an append at a higher position has returned. */
 function checkOrder(history: readonly LoggedOperation[], places: Places, report: Report): void {
   const positionOf = new Map<string, number>();
   for (const [position, value] of places) positionOf.set(value, position);
@@ -139,7 +144,7 @@ function checkOrder(history: readonly LoggedOperation[], places: Places, report:
   }
 }
 
-/** Rule d for values that were read, rule e for those that were not. */
+/** Rule d: every value that was read comes from a valid append and is at one position. */
 function checkReads(
   history: readonly LoggedOperation[],
   appends: ReadonlyMap<string, LoggedOperation>,
@@ -162,7 +167,7 @@ function checkReads(
   }
 }
 
-/** Rules e, f and g: what is known of the tail only grows. */
+/** Rules e, f and g: the known tail never decreases. */
 function checkTails(history: readonly LoggedOperation[], report: Report): void {
   const calls = [...history].sort((a, b) => a.call - b.call);
   const returns = history.filter((one) => one.return < Number.POSITIVE_INFINITY);
@@ -193,7 +198,7 @@ function checkTails(history: readonly LoggedOperation[], report: Report): void {
   }
 }
 
-/** Rule i, by what the operations that returned in time have told. */
+/** Rule i: compares each read with the trims that began or returned before it. */
 function checkTrims(history: readonly LoggedOperation[], places: Places, report: Report): void {
   const trims = history.filter((one) => one.kind === 'trim');
   const prefixes = history.filter((one) => one.kind === 'trim prefix');
@@ -223,7 +228,7 @@ function checkTrims(history: readonly LoggedOperation[], places: Places, report:
   }
 }
 
-/** The earliest moment at which one of `operations` is about a position. */
+/** Returns a function that gives the earliest time of any of `operations` at a position. */
 function firstAt(
   operations: readonly LoggedOperation[],
   momentOf: (one: LoggedOperation) => number,
@@ -236,7 +241,7 @@ function firstAt(
   return (position) => moments.get(position) ?? Number.POSITIVE_INFINITY;
 }
 
-/** The earliest moment at which one of `prefixes` covers a position. */
+/** Returns a function that gives the earliest time at which any of `prefixes` covers a position. */
 function firstBeyond(
   prefixes: readonly LoggedOperation[],
   momentOf: (one: LoggedOperation) => number,
@@ -251,7 +256,7 @@ function firstBeyond(
     moments.push(earliest);
   }
   return (position) => {
-    // The last of the descending limits that is above the position.
+    // Binary search for the last of the descending limits that is above the position.
     let low = 0;
     let high = limits.length;
     while (low < high) {
@@ -263,7 +268,7 @@ function firstBeyond(
   };
 }
 
-/** Rules h and, once more, d: what is there in the end. */
+/** Rules h and d, applied to the final contents of the log. */
 function checkFinal(
   final: readonly FinalState[],
   appends: ReadonlyMap<string, LoggedOperation>,

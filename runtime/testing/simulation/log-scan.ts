@@ -1,7 +1,7 @@
 /**
- * The audit of a whole log, for `tangolog run`, simulation, exploration and stress: what the replicas hold,
- * whether they agree, and whether a stream is what a scan finds (protocol.md#chain-order, #backpointers).
- * Each check throws a VerificationError at the first difference.
+ * Checks for auditing a whole log, used by `tangolog run`, the simulation, the explorer and stress tests.
+ * They read the replicas, verify that the replicas agree, and compare a stream with a scan of the log
+ * (protocol.md#chain-order, #backpointers). Each check throws a VerificationError at the first difference.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { UnitId } from '../../../actors/actor-ids.ts';
@@ -41,13 +41,13 @@ export class VerificationError extends Error {
   }
 }
 
-/** What every replica of a position has to hold, and the words for it. */
+/** The outcomes allowed on every replica of a position, and their description for error messages. */
 export interface Wanted {
   readonly outcomes: readonly SlotOutcome[];
   readonly words: string;
 }
 
-/** How many entries a check goes through before it gives the event loop a turn. */
+/** How many entries a check processes before it yields to the event loop. */
 export const TURN_ENTRIES = 4096;
 
 const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
@@ -59,10 +59,10 @@ const OUTCOMES: Readonly<Partial<Record<SlotOutcome, string>>> = {
 
 export type Held = DataEntry | 'unwritten' | 'junk' | 'trimmed';
 
-/** By position; undefined where nothing can be read. */
+/** The log's entries by position. An element is undefined if the position is unreadable. */
 export type Scan = readonly (LogEntry | undefined)[];
 
-/** Sets the unit's reader on the entry, if there is one. */
+/** Returns the slot's state, and points the unit's reader at the entry if there is one. */
 export function locate(
   memory: LogMemory,
   unit: UnitId,
@@ -90,14 +90,19 @@ export function heldAt(memory: LogMemory, unit: UnitId, address: number, positio
   return entry;
 }
 
-/** What is wrong with a chain, head first: it has to be one value, and then replicas that are unwritten. */
+/**
+ * Describes what is wrong with a chain (head first), or returns undefined. A valid chain has one value
+ * followed by unwritten replicas.
+ */
 export function wrongChain(position: Position, replicas: readonly string[]): string | undefined {
   if (replicas.every((held, i) => i === 0 || held === 'unwritten' || held === replicas[i - 1]))
     return undefined;
   return `replicas disagree: position=${position}, head first: ${replicas.join(' | ')}`;
 }
 
-/** Every replica holds what is wanted, and an entry has the bytes of the head's: header and payload. */
+/**
+ * Checks that every replica has a wanted outcome, and that an entry's header and payload match the head's.
+ */
 export function checkDecided(
   memory: LogMemory,
   map: ProjectionMap,
@@ -121,14 +126,14 @@ export function checkDecided(
   }
 }
 
-/** The entries of a stream, ascending. */
+/** Returns the positions of a stream's entries in ascending order. */
 export function scannedPositions(scan: Scan, stream: StreamId): Position[] {
   return scan.flatMap((one) =>
     one?.kind === 'data' && one.streams.includes(stream) ? [one.position] : [],
   );
 }
 
-/** A reader that began after the scan has played what the scan found: in order, each once. */
+/** Checks that a reader started after the scan played exactly the scanned positions, in order. */
 export function checkPlayback(
   stream: StreamId,
   scanned: readonly Position[],
@@ -143,7 +148,7 @@ export function checkPlayback(
   throw new VerificationError({ stream }, expected, found);
 }
 
-/** The same for a new cursor of an open log. */
+/** Plays a stream with a new cursor and checks it with checkPlayback(). */
 export async function checkStream(
   log: SharedLog,
   stream: StreamId,
@@ -159,7 +164,7 @@ export async function checkStream(
   checkPlayback(stream, scanned, played);
 }
 
-/** The latest positions of a stream as the sequencer knows them, descending. */
+/** Returns the latest positions of a stream according to the sequencer, in descending order. */
 export function knownPositions({ sequencer }: LogMemory, stream: StreamId): Position[] {
   const record = sequencer.findStream(stream, false);
   const length = record < 0 ? 0 : sequencer.backpointers;

@@ -1,4 +1,4 @@
-/** For tests: a copy of the compiled sources with one rule broken, and whether a test sees it. */
+/** Mutation testing: breaks one rule in a copy of the compiled sources and checks that a test catches it. */
 import { spawn } from 'node:child_process';
 import {
   cpSync,
@@ -17,13 +17,16 @@ import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { Patience } from '../../../shared-memory/testing/patience.ts';
 
 export interface Mutation {
-  /** Modules that are edited, without their extension. */
+  /** The modules to edit, without their extension. */
   readonly file: string | readonly string[];
-  /** Text of the compiled module, and what replaces it: once, if not 'everywhere'. */
+  /** Replacements in the compiled module. The text must occur exactly once unless 'everywhere' is given. */
   readonly edits: readonly (readonly [from: string, to: string, where?: 'everywhere'])[];
 }
 
-/** A test file. A string chooses a case of it, a regular expression is what it has to print as it fails. */
+/**
+ * A test file to run. A string selects test cases by name; a regular expression must match the failure
+ * output.
+ */
 export type SeenBy = readonly [
   test: string,
   words?: string | RegExp | undefined,
@@ -32,33 +35,33 @@ export type SeenBy = readonly [
 
 type Environment = Readonly<Record<string, string>>;
 
-/** A rule, and the test that has to see that it is broken. */
+/** A mutant and the test that must catch it. */
 export interface SeenMutation extends Mutation {
   readonly what: string;
-  /** Edits of further modules. */
+  /** Edits to other modules. */
   readonly with?: readonly Mutation[];
   readonly seenBy: SeenBy;
-  /** A second test that has to see it. */
+  /** A second test that must also catch the mutant. */
   readonly andBy?: SeenBy;
-  /** The edit breaks no rule: the test has to pass. */
+  /** Set if the edit breaks no rule, so that the test must pass. */
   readonly isHarmless?: true;
 }
 
 const PARTS = ['common', 'shared-memory', 'actors', 'runtime', 'tango-objects'];
 const EXTENSION = extname(import.meta.url);
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** Threads of the tests import the package by its name: they have the edits as well. */
+/** Worker threads in tests import the package by name. This manifest resolves the name to the edited copy. */
 const PACKAGE = '{ "name": "tangolog", "type": "module", "exports": "./index.js" }';
 const INDEX = ['tango-objects/tango', 'common/tango-error']
   .map((name) => `export * from './${name}${EXTENSION}';`)
   .join('\n');
-/** A mutant may loop for ever. */
+/** Limits a test run, because a mutant may loop forever. */
 const TIMEOUT_MS = 100_000;
 /** uvu prints this as soon as a case has failed, and the reason after the last case. */
 const FAILED_CASE = /✘/;
 
 class MutantCopy {
-  /** As they are compiled: the modules that are edited now, by their path. */
+  /** The original text of the currently edited modules, by path. */
   readonly #before = new Map<string, string>();
   #folder = '';
 
@@ -70,7 +73,7 @@ class MutantCopy {
     writeFileSync(join(this.#folder, 'package.json'), PACKAGE);
     writeFileSync(join(this.#folder, 'index.js'), INDEX);
     const wanted = (path: string): boolean => !/\.(?:d\.ts|map)$/.test(path);
-    // Actor threads have their code there, as it is without the edits.
+    // Actor threads load their code from the bundles in `joined`, which are not edited.
     const joined = existsSync(join(ROOT, 'joined')) ? ['joined'] : [];
     for (const part of [...PARTS, ...joined]) {
       cpSync(join(ROOT, part), join(this.#folder, part), { recursive: true, filter: wanted });
@@ -81,7 +84,10 @@ class MutantCopy {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** Edits the copy, which is whole but for that; returns its folder. Throws where there is no such text. */
+  /**
+   * Undoes earlier edits, applies `mutations` and returns the copy's folder. Throws if a text does not
+   * match.
+   */
   edit(...mutations: readonly Mutation[]): string {
     for (const [path, text] of this.#before) writeFileSync(path, text);
     this.#before.clear();
@@ -99,7 +105,7 @@ class MutantCopy {
   }
 }
 
-/** Throws where the module has no such text. */
+/** Applies the edits to a module's text. Throws if a text is missing or ambiguous. */
 function edited(name: string, original: string, edits: Mutation['edits']): string {
   return edits.reduce((text, [from, to, where]) => {
     const pieces = text.split(from);
@@ -109,10 +115,12 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
   }, original);
 }
 
-/** Runs a test of the copy in `folder`. Kills it once it has failed and printed `enough`. */
+/**
+ * Runs a test from the copy in `folder`, and kills it once it has failed and printed a match for `enough`.
+ */
 async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegExp) {
   const CASE = typeof words === 'string' ? words : undefined;
-  // Some cases are in the long run alone. What a killed test leaves goes with the copy.
+  // LONG enables all cases. TMPDIR ensures that a killed test's files are deleted with the copy.
   const env = { ...process.env, LONG: '1', SEED: undefined, CASE, TMPDIR: folder, ...own };
   const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
   const patience = new Patience(TIMEOUT_MS, () => child.kill('SIGKILL'));
@@ -131,7 +139,7 @@ async function runTest(folder: string, [test, words, own]: SeenBy, enough?: RegE
   return { status, output };
 }
 
-/** What a suite of uvu has. */
+/** The part of a uvu suite that testMutants() uses. */
 interface Suite {
   (name: string, body: () => void | Promise<void>): void;
   before(hook: () => void | Promise<void>): void;
@@ -140,8 +148,8 @@ interface Suite {
 }
 
 /**
- * Defines the tests of these mutants; the short run breaks one rule. `MUTANT=words` chooses those with these
- * words in their name or their test, `VERBOSE=1` prints how they are seen.
+ * Defines a test for each mutant; the short run tests only one. `MUTANT=words` selects the mutants with
+ * these words in their description or test file, and `VERBOSE=1` prints the test output.
  */
 export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void {
   const { MUTANT, VERBOSE } = process.env;
@@ -152,7 +160,7 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
   mutants.before(() => source.open());
   mutants.after(() => source.close());
 
-  mutants('the text of each rule is there to be edited', () => {
+  mutants('every mutant matches the compiled code', () => {
     for (const { file, edits } of all.flatMap((one) => [one, ...(one.with ?? [])])) {
       for (const name of [file].flat())
         edited(name, readFileSync(join(ROOT, name + EXTENSION), 'utf8'), edits);
@@ -174,8 +182,8 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
     }
   }
 
-  // The run itself has all tests of the original; this one shows that its copy is whole.
-  inLongRun(mutants)('the original passes where a mutant fails', async () => {
+  // The normal run already tests the original code. This test shows that the copy is complete.
+  inLongRun(mutants)('the unedited copy passes a test that a mutant fails', async () => {
     const { status, output } = await runTest(source.edit(), all[0].seenBy);
     if (status !== 0) throw new Error(output);
   });

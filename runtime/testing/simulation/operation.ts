@@ -12,10 +12,10 @@ export type Outcome<T> =
       readonly position?: Position;
     };
 
-/** An operation under way; `outcome` is set when it has ended. */
+/** A pending operation. `outcome` is set when it completes. */
 export class Operation<T> {
   outcome: Outcome<T> | undefined;
-  /** Why it failed, in words. */
+  /** The error code and message, if the operation failed. */
   reason = '';
   readonly #onEnd: ((outcome: Outcome<T>) => void) | undefined;
 
@@ -27,7 +27,7 @@ export class Operation<T> {
     this.#end({ kind: 'done', value });
   }
 
-  /** An error without a code is a bug: it fails the run. */
+  /** Records a TangoError as the outcome. Any other error is a bug and is rethrown to fail the run. */
   failed(error: unknown): void {
     if (!(error instanceof TangoError)) throw error;
     const { code, position } = error;

@@ -1,4 +1,4 @@
-/** What a reading of the whole once found wrong, each as the shortest program that showed it. */
+/** Regression tests for the log, each reduced to the shortest program that reproduces its bug. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { clientActor } from '../../../actors/actor-ids.ts';
@@ -28,7 +28,7 @@ regressions.after.each(async () => {
   await within(10_000, 'the log to close', tango.close());
 });
 
-regressions('a reply to an earlier tenant of the index reaches no thread', () => {
+regressions('drops a reply addressed to an earlier thread with the same index', () => {
   const log = new SimulatedLog(new World({ seed: 1, faults: NO_FAULTS }));
   const client = log.clients[0];
   let replies = 0;
@@ -49,7 +49,7 @@ regressions('a reply to an earlier tenant of the index reaches no thread', () =>
   assert.is(replies, 1);
 });
 
-inLongRun(regressions)('more operations at once than a mailbox holds all end', async () => {
+inLongRun(regressions)('completes more concurrent operations than a mailbox holds', async () => {
   await using own = await open({ ...SMALL, link: 'mailbox' });
   await own.log.append(bytes('one'));
   const trims = Array.from({ length: 20_000 }, () => own.log.trimPrefix(1));
@@ -57,7 +57,7 @@ inLongRun(regressions)('more operations at once than a mailbox holds all end', a
   assert.is(own.stats().busy, 0);
 });
 
-regressions('no reader can change an entry for another', async () => {
+regressions('a reader that modifies a payload does not affect other readers', async () => {
   const { log } = tango;
   await log.append(bytes('hello'), { streams: [1, 2] });
   for (const stream of [1, 2]) {
@@ -69,7 +69,7 @@ regressions('no reader can change an entry for another', async () => {
   }
 });
 
-regressions('every iteration passes over a position that was trimmed alone', async () => {
+regressions('every kind of iteration skips an individually trimmed position', async () => {
   const { log } = tango;
   for (const value of ['a', 'b', 'c']) await log.append(bytes(value), { streams: [1] });
   await log.trim(1);
@@ -84,7 +84,7 @@ regressions('every iteration passes over a position that was trimmed alone', asy
   assert.equal([cursor.readnextSync()?.position, cursor.readnextSync()?.position], [0, 2]);
 });
 
-regressions('every iterator of one iterable begins anew', async () => {
+regressions('each iterator of an iterable starts from the beginning', async () => {
   const { log } = tango;
   for (const value of ['a', 'b']) await log.append(bytes(value));
   const entries = log.entries();
@@ -95,7 +95,7 @@ regressions('every iterator of one iterable begins anew', async () => {
   }
 });
 
-regressions('an entry at which a handler throws is the next one again', async () => {
+regressions('redelivers an entry after its handler throws', async () => {
   const { log } = tango;
   for (const value of ['a', 'b']) await log.append(bytes(value), { streams: [1] });
   const cursor = log.stream(1);
@@ -126,7 +126,7 @@ regressions('a cursor may be used from within its own handler', async () => {
   assert.equal(seen, [0, 1, 2]);
 });
 
-regressions('a live iteration ends when its signal is raised', async () => {
+regressions('a live iteration ends when its signal is aborted', async () => {
   const controller = new AbortController();
   const { signal } = controller;
   const iterator = tango.log.entries({ live: true, signal })[Symbol.asyncIterator]();
@@ -150,7 +150,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
   });
   log.appended(0, 'a');
   const [head, below] = log.map().chainOf(0);
-  // Its writer stands still when the head has it.
+  // The writer stalls after it has written the head.
   const { slots } = log.clients[2].memory.unit(below);
   const standStill = (): never => {
     throw new Error('stands still');
@@ -161,7 +161,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
   const [atHead, atTail] = log.at(1);
   assert.match(atHead, /:b$/);
   assert.is(atTail, 'unwritten');
-  // Has sealed, and waits for the threads that were in flight before.
+  // The reconfiguration seals, then waits for the threads that were already in flight.
   const change = log.run(1, (client) =>
     reconfigure(client, ({ map }) => (map.epoch === 1 ? { lost: new Set([head]) } : undefined)),
   );
@@ -172,7 +172,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
     const found = locate.apply(filler.memory, place);
     if (isLate || place[2] !== 1) return found;
     isLate = true;
-    // It is not waited for, and has seen the value at the head.
+    // The reconfiguration does not wait for the filler, which has just read the value at the head.
     world.run({ until: () => change.outcome !== undefined });
     log.ran(1, (client) => fillPosition(client, 1));
     assert.equal(log.at(1), ['junk']);
@@ -183,7 +183,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
   assert.equal([isLate, ended], [true, { value: { kind: 'junk', position: 1 }, done: true }]);
 });
 
-regressions('a position whose token a new projection has voided is not waited for', () => {
+regressions('leaves no hole where a new projection has voided a token', () => {
   for (const link of ['direct', 'mailbox'] as const) {
     let fills = 0;
     for (let seed = 1; seed <= 20; seed++) fills += fillsOfVoided(seed, link);

@@ -1,7 +1,7 @@
 /**
- * Names of actors in a simulated world. In production a message goes to the thread that is its
- * receiver's home when it is sent, and several threads may serve one actor for a while. So a world
- * knows each actor once for every thread that has served it.
+ * Actor ids in the simulator. In production, a message goes to the thread that hosts its receiver at send
+ * time, and several threads may briefly serve the same actor. The simulator therefore has a separate id for
+ * each pair of actor and host thread.
  */
 import {
   clientActor,
@@ -15,10 +15,10 @@ import { NO_THREAD, type ThreadIndex } from '../../../shared-memory/thread-table
 
 export const HOUSEKEEPER = clientActor(0x100);
 export const JOURNAL = clientActor(0x101);
-/** The name of a client that never comes. */
+/** The id of a receiver that never exists. */
 export const ABSENT: ActorId = 0xffff;
 
-/** The name of `actor` where `thread` serves it; clients have one name. */
+/** Returns the simulator's id for `actor` on `thread`. A client has only one id. */
 export function worldId(actor: ActorId, thread: ThreadIndex): ActorId {
   if (clientThreadOf(actor) !== NO_THREAD) return actor;
   return actor + thread * (isUnitActor(actor) ? UNIT_MEMORIES_MAX : SEQUENCERS_MAX);

@@ -1,7 +1,7 @@
 /**
- * The faults of a simulated log beyond those of the world: threads die, stall and
- * are suspected, memories are lost and come back empty or stale, clocks jump, several clients
- * reconfigure at once. Swarm: each seed has some of the kinds, at random times.
+ * Injects log-specific faults in addition to the simulator's own: threads die, stall or are falsely
+ * suspected, unit memories are lost and return empty or stale, clocks jump, and several clients reconfigure
+ * at once. As in swarm testing, each seed enables a random subset of the faults.
  */
 import { clientActor, homeIndexOf, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
@@ -20,11 +20,11 @@ import type { SimulatedThread } from './simulated-thread.ts';
 const STALL_LEAST_MS = 1;
 const STALL_LONGEST_MS = 100_000;
 const JUMP_LONGEST_MS = 10_000;
-/** Effects after which a thread dies that is to die between two of them. */
+/** The maximum number of side effects that a thread performs before a scheduled kill. */
 const EFFECTS_MAX = 40;
 const NEVER = Number.MAX_SAFE_INTEGER;
 
-/** Which kinds a seed has. */
+/** The faults that a seed injects. */
 export interface ChaosPlan {
   readonly threadKills: number;
   readonly clientKills: number;
@@ -36,11 +36,11 @@ export interface ChaosPlan {
   readonly losesSequencer: boolean;
   /** Whole chains may be lost. */
   readonly mayLose: boolean;
-  /** Mean time until one of these happens, milliseconds. */
+  /** The mean time until each fault, in milliseconds. */
   readonly meanMs: number;
 }
 
-/** About half of the kinds, each up to three times. */
+/** Picks about half of the fault kinds, each to occur up to three times. */
 export function drawChaos(random: Random): ChaosPlan {
   const mayLose = random.chance(0.05);
   const some = (): number => (random.chance(0.5) ? 0 : 1 + random.below(3));
@@ -52,7 +52,7 @@ export function drawChaos(random: Random): ChaosPlan {
     lostMemories: random.chance(0.25) ? 1 + random.below(2) : 0,
     jumps: random.chance(0.2) ? 1 : 0,
     reconfigurers: random.chance(0.3) ? 2 + random.below(2) : 0,
-    // Not both: no thread would know the tail.
+    // Never lose both a chain and the sequencer's memory, because the tail could not be recovered.
     losesSequencer: !mayLose && random.chance(0.1),
     mayLose,
     meanMs: random.logarithmic(3, 300),
@@ -64,10 +64,10 @@ export class Chaos {
   readonly #log: SimulatedLog;
   readonly #plan: ChaosPlan;
   readonly #random: Random;
-  /** Clients that faults may hit. */
+  /** The number of clients that faults may affect. */
   readonly #mortals: number;
   #over = false;
-  /** Memories that units have left, as they were. */
+  /** The indexes of unit memories that have left the projection and still hold their old data. */
   readonly #stale = new Set<number>();
 
   constructor(log: SimulatedLog, observer: Observer, plan: ChaosPlan, random: Random) {
@@ -82,7 +82,7 @@ export class Chaos {
     };
   }
 
-  /** Schedules everything; clients added later are spared. */
+  /** Schedules all faults. Clients added later are not affected. */
   begin(): void {
     const { threadKills, clientKills, stalls, suspicions, lostMemories, jumps } = this.#plan;
     this.#some(threadKills, () => this.#killThread());
@@ -140,7 +140,7 @@ export class Chaos {
     this.#world.mark('thread stalled');
   }
 
-  /** A thread is taken for dead that is not. */
+  /** Falsely suspects a live thread of being dead. */
   #suspect(): void {
     const thread = this.#actorThread();
     if (thread === undefined) return;
@@ -157,7 +157,7 @@ export class Chaos {
     });
   }
 
-  /** What is in a unit's memory is not to be trusted any more; another replica has it, or not. */
+  /** Marks a unit's memory as lost. With `mayLose`, all replicas of a chain are lost. */
   #loseMemory(): void {
     const { memory } = this.#log;
     const map = this.#log.map();
@@ -171,19 +171,19 @@ export class Chaos {
     } else {
       const isHeld = (chain: readonly number[]): boolean =>
         chain.some((one) => one !== unit && !memory.unit(one).lost());
-      // A reconfiguration under way may have chosen this very replica to be the last one.
+      // A reconfiguration in progress may have chosen this replica as the only survivor.
       const isChanging = units.some((one) => memory.unit(one).slots.sealedEpoch() >= map.epoch);
       if (isChanging || !own.every(isHeld)) return;
       memory.unit(unit).markLost();
     }
     this.#world.mark('memory lost');
-    // A thread that knows of it says so; any thread may act on it.
+    // The thread that detects the loss reports it, and any thread may then repair the log.
     const thread = this.#log.threads[memory.homes.home(homeIndexOf(unitActor(unit)))];
     if (thread !== undefined && this.#random.chance(0.5)) this.#log.supervisor.kill(thread);
     this.#log.run(this.#random.below(this.#mortals), repair);
   }
 
-  /** The memory of a unit that has left comes back empty, or as it was. */
+  /** Wipes some of the unit memories that leave the projection. The others keep their stale data. */
   #empty(before: ProjectionMap, after: ProjectionMap): void {
     const { memory } = this.#log;
     const indexes = new Set(after.units().map((unit) => unitIndexOf(unitActor(unit))));
@@ -216,7 +216,10 @@ export class Chaos {
     this.#world.mark('memory came back empty');
   }
 
-  /** The tail that the memory remembers is too low: the next one has to come from the heads. */
+  /**
+   * Simulates the loss of the sequencer's memory by lowering its tail. The rebuild must get the tail from
+   * the chain heads.
+   */
   #loseSequencer(observer: Observer): void {
     const { sequencer } = this.#log.memory;
     if (sequencer.builtEpoch() >= sequencer.requiredBuild()) return;
@@ -239,24 +242,24 @@ export class Chaos {
     this.#world.mark('clock jumped');
   }
 
-  /** Several clients at once. */
+  /** Makes several clients reconfigure at once. */
   #reconfigure(): void {
     for (let i = 0; i < this.#plan.reconfigurers; i++) {
       this.#log.run(this.#random.below(this.#mortals), this.change());
     }
   }
 
-  /** A change of the projection that an application might ask for. */
+  /** Returns a random projection change of the kind that an application might request. */
   change(): (client: LogClient) => Procedure<unknown> {
     const random = this.#random;
     const { replicas } = this.#log;
     const units = this.#log.map().units();
-    // While a memory is lost, another replica of it is the last one.
+    // If a memory can be lost, the removed unit might be the last replica.
     const mayRemove = units.length > 0 && this.#plan.lostMemories === 0;
     const remove = mayRemove ? { remove: random.pick(units) } : {};
     const change = random.pick<ProjectionChange>([
       { sequencer: 'replace' },
-      // Without a sequencer no client knows what a lost chain may have held.
+      // Without a sequencer, no client knows which positions a lost chain may have held.
       { sequencer: random.chance(0.5) || this.#plan.mayLose ? 'replace' : 'none' },
       { add: replicas },
       remove,

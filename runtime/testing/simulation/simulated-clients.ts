@@ -1,4 +1,4 @@
-/** What the clients of a simulated log do, and the history of it. */
+/** Runs random operations on the clients of a simulated log and records their history. */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
 import { rebuildOf } from '../../../actors/next-projection.ts';
@@ -20,7 +20,7 @@ import type { Observer } from './simulated-observer.ts';
 import { StreamPlayer } from './stream-player.ts';
 
 export const STREAMS = [1, 2, 3] as const;
-/** Operations of a client: each begins some time after the one before has ended. */
+/** How many operations a client runs, and the mean delay between one operation and the next. */
 const OPERATIONS_MIN = 4;
 const OPERATIONS_SPREAD = 7;
 const THINK_MS = 4;
@@ -54,9 +54,9 @@ const STEPS: readonly Step[] = [
 const STEPS_WITHOUT_PLAY = STEPS.filter((step) => step !== 'play');
 
 export interface SimulatedClientsOptions {
-  /** Whether they play streams: what was granted anew is not what a player was told of. */
+  /** Whether clients play streams. Playback is unreliable if positions can be granted twice. */
   readonly plays: boolean;
-  /** A change of the projection that a client carries out; undefined: none does. */
+  /** Returns a projection change for a client to perform. If undefined, clients never reconfigure. */
   readonly change: (() => (client: LogClient) => Procedure<unknown>) | undefined;
 }
 
@@ -69,16 +69,16 @@ export class SimulatedClients {
   readonly #invariants: Invariants;
   readonly #options: SimulatedClientsOptions;
   readonly #ended: LoggedOperation[] = [];
-  /** Operations begun and not ended, by number. */
+  /** The operations in progress, keyed by call time. */
   readonly #open = new Map<number, LoggedOperation>();
   readonly #left: number[];
-  /** Counts every begin and end: a clock on which no two moments are equal. */
+  /** A logical clock that ticks at every call and return, so that all timestamps are distinct. */
   #moment = 0;
   #appends = 0;
   #wasFull = false;
   #checkpoints = 0;
 
-  /** Of the clients that the log has now. */
+  /** Drives the clients that the log has now, but not clients added later. */
   constructor(
     log: SimulatedLog,
     observer: Observer,
@@ -100,12 +100,12 @@ export class SimulatedClients {
   begin(): void {
     for (const index of this.#left.keys()) {
       this.#later(index);
-      // A second operation at the same time.
+      // Some clients run two operations concurrently.
       if (this.#random.chance(0.4)) this.#later(index);
     }
   }
 
-  /** Under way, those of dead clients included. */
+  /** The number of checkpoints in progress, including those of dead clients. */
   get checkpoints(): number {
     return this.#checkpoints;
   }
@@ -114,12 +114,12 @@ export class SimulatedClients {
     return this.#left.every((left, i) => left === 0 || !this.#isAlive(i));
   }
 
-  /** Nothing of a living client is under way. */
+  /** Returns true if no live client has an operation in progress. */
   areQuiet(): boolean {
     return this.#log.clients.every((client, i) => client.busy === 0 || !this.#isAlive(i));
   }
 
-  /** Once all is well, each operation of a living client comes to an end. */
+  /** Checks that every operation of a live client has completed. Call this after the faults have ended. */
   checkAllEnded(): void {
     this.#log.clients.forEach((client, i) => {
       if (!this.#isAlive(i)) return;
@@ -131,9 +131,9 @@ export class SimulatedClients {
     }
   }
 
-  /** Everything that was begun. */
+  /** Returns all operations that were started. */
   history(): LoggedOperation[] {
-    // Of an operation whose client has died the outcome is unknown.
+    // If the client died, the operation's outcome is unknown.
     const open = [...this.#open.values()].map((one) => ({
       ...one,
       return: Number.POSITIVE_INFINITY,
@@ -145,7 +145,7 @@ export class SimulatedClients {
     return this.#world.isAlive(clientActor(client));
   }
 
-  /** The client's next operation, some time from now. */
+  /** Schedules the client's next operation after a random delay. */
   #later(client: number): void {
     const delay = this.#random.exponential(THINK_MS);
     this.#world.actAfter(clientActor(client), delay, () => {
@@ -187,7 +187,7 @@ export class SimulatedClients {
     else this.#trim(step, client, random.below(1 + Math.ceil(tail / 2)), trimPrefix);
   }
 
-  /** An operation has ended of which only errors matter. */
+  /** Checks a completed operation's error, if any, and schedules the next operation. */
   #finished(client: number, outcome: Outcome<unknown>): void {
     if (outcome.kind === 'failed' && outcome.code === 'ERR_CORRUPT') {
       assert(outcome.position !== undefined, 'the error says what is lost');
@@ -208,7 +208,7 @@ export class SimulatedClients {
         this.#observer.acknowledged(this.#log.clients[client], outcome.value);
         return logged.end('ok', outcome.value);
       }
-      // An error that names a position: something may have been left there.
+      // If the error names a position, the entry may have been written there.
       const unknown = outcome.position !== undefined;
       if (unknown) this.#world.mark('unknown outcome');
       else if (outcome.code === 'ERR_LOG_FULL') this.#foundFull();
@@ -216,7 +216,9 @@ export class SimulatedClients {
     });
   }
 
-  /** It is not in the log, and the checker holds the log to that. */
+  /**
+   * Records an append that failed with ERR_LOG_FULL. The checker verifies that its value is not in the log.
+   */
   #foundFull(): void {
     this.#wasFull = true;
     this.#world.mark('append found the log full');
@@ -309,7 +311,7 @@ export class SimulatedClients {
     );
   }
 
-  /** Takes tokens and writes nothing: what a client leaves that dies right after the answer. */
+  /** Acquires tokens and writes nothing, like a client that dies right after the sequencer's reply. */
   #abandon(client: number, stream: number, tokens: number): void {
     this.#log.run(
       client,
@@ -325,7 +327,9 @@ export class SimulatedClients {
     );
   }
 
-  /** Notes the beginning of an operation; call one of the results' functions at its end. */
+  /**
+   * Records the start of an operation. Call end() or endWith() on the result when the operation completes.
+   */
   #begin(
     kind: LoggedOperation['kind'],
     client: number,

@@ -1,6 +1,6 @@
 /**
- * What holds of a simulated log after every step when the projection has changed, I6, I7 and I10
- * always. Acknowledgements are told by the code that runs the clients.
+ * Invariants of a simulated log. I6, I7 and I10 are checked after every step, and acknowledged entries are
+ * checked again whenever the projection changes. The code that runs the clients reports acknowledgements.
  */
 import { NO_SEQUENCER, type Projection } from '../../../actors/projection.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -55,7 +55,7 @@ export class Invariants {
     for (const [position, value] of this.#acknowledged) this.#checkHeld(position, value);
   }
 
-  /** On every replica of the projection, or trimmed. */
+  /** Checks that every replica in the latest projection holds the value or has trimmed it. */
   #checkHeld(position: Position, value: string): void {
     const { memory } = this.#log;
     if (position < memory.sequencer.trimMark()) return;

@@ -1,7 +1,7 @@
 /**
- * A whole log inside the simulator, for tests: the production actors and clients over small
- * buffers. Nothing is replaced but the transport, the clock, chance and the threads: these are
- * tenants of the thread table that die, are noticed, and are replaced as the owner does it.
+ * A complete log inside the simulator: the production actors and clients over small buffers. Only the
+ * transport, the clock, randomness and the threads are simulated. Simulated threads occupy the real thread
+ * table, and their deaths are detected and handled as the owner handles them in production.
  */
 import type { Actor } from '../../../actors/actor.ts';
 import {
@@ -43,45 +43,45 @@ import { TestLog, type TestLogOptions } from './test-log.ts';
 export interface SimulatedLogOptions
   extends Partial<Omit<TestLogOptions, 'storageUnits' | 'spareUnits' | 'isKept'>> {
   readonly chains?: number;
-  /** Memory for further storage units. */
+  /** The number of spare storage units. */
   readonly spares?: number;
   readonly clients?: number;
-  /** How the clients reach the log, in turn; by mailbox if not given. */
+  /** The link kinds, assigned to the clients round-robin. Defaults to mailbox links. */
   readonly links?: readonly LinkKind[];
-  /** Whether a client's steps on shared memory are events of their own; true if not given. */
+  /** Whether each shared-memory step of a client is a separate event. Defaults to true. */
   readonly isPaced?: (client: number) => boolean;
   /** Clients use `memory` itself, so that a test can replace its methods. */
   readonly sharesViews?: boolean;
-  /** Puts an observer, or a liar, in the place of an actor; `inner` is the production one. */
+  /** Replaces the production actor `inner` with a wrapper that observes it or falsifies its replies. */
   readonly wrap?: (id: ActorId, inner: Actor) => Actor;
-  /** Every change of the memory is a kill point, and is told of. */
+  /** If set, every memory write is a kill point, and notable writes are reported to this listener. */
   readonly notes?: MemoryNotes;
   readonly tears?: Tears;
   readonly slowness?: Slowness;
-  /** Whether the housekeeper lives on the last actor thread. */
+  /** Whether the last actor thread runs the housekeeper. */
   readonly housekeeper?: boolean;
-  /** Of a log that is kept on disk. */
+  /** The hooks for an on-disk log. */
   readonly kept?: KeptParts;
-  /** Told of each new client, the housekeeper's included. */
+  /** Called for each new client, including the housekeeper's client. */
   readonly onClient?: (client: LogClient, id: ActorId) => void;
 }
 
 export interface KeptParts {
-  /** Makes the log continue the store on the disk. A client has to build the sequencer then. */
+  /** Initializes the log from the store on disk. A client must then build the sequencer. */
   fill(memory: LogMemory): void;
   /** Lets the client with this memory read the store's file. */
   attach(memory: LogMemory, actor: ActorId): void;
-  /** A journal for its thread, or its successor. */
+  /** Creates the journal actor, each time the journal's thread is started. */
   journal(client: LogClient): Actor;
 }
 
 export { Operation, type Outcome } from './operation.ts';
 
 export const SEQUENCER = sequencerActor(0);
-/** The sequencer's, one that hosts nothing, the housekeeper's: each memory has a thread of its own. */
+/** Threads in addition to one per unit: the sequencer's, an empty thread, and the housekeeper's. */
 const THREADS_BESIDE_UNITS = 3;
 const CLIENTS_MAX = 12;
-/** The owner and the bystander come before the clients. */
+/** The owner and the bystander precede the clients in the thread table. */
 const OTHERS = 2;
 const encoder = new TextEncoder();
 
@@ -90,17 +90,17 @@ export class SimulatedLog extends TestLog {
   readonly clients: LogClient[] = [];
   readonly replicas: number;
   readonly supervisor: Supervisor;
-  /** A thread of the table that hosts nothing: a test may put it in flight. */
+  /** A thread that hosts no actors. A test may put it in flight. */
   readonly bystander: ThreadIndex;
-  /** By index in the thread table: the latest of each. */
+  /** The latest thread at each index of the thread table. */
   readonly threads: SimulatedThread[] = [];
-  /** Of the housekeeper that lives, or lived last. */
+  /** The client of the most recent housekeeper. */
   housekeeping: LogClient | undefined;
-  /** Actors whose end was noticed: clients, and what was at home on actor threads. */
+  /** The actors whose exit was detected: clients, and actors hosted on actor threads. */
   readonly exited = new Set<ActorId>();
-  /** Called after a thread's end is noticed and cleaned up after. */
+  /** Called for each actor of a thread after the thread's exit is detected and cleaned up. */
   onExited: (id: ActorId) => void = () => {};
-  /** Called when the monitor takes a thread for dead. */
+  /** Called when the monitor suspects that a thread is dead. */
   onSuspected: (thread: number) => void = () => {};
   readonly #options: SimulatedLogOptions;
   readonly #hosted = new Map<ActorId, HostedActor>();
@@ -125,7 +125,7 @@ export class SimulatedLog extends TestLog {
     world.onStep(() => this.supervisor.look());
   }
 
-  /** A further client, on a thread of its own; its name in the world is clientActor(index). */
+  /** Adds a client on its own thread and returns its index. Its simulator id is clientActor(index). */
   addClient(link?: LinkKind): number {
     const index = this.clients.length;
     assert(index < CLIENTS_MAX, 'there is a thread for each client');
@@ -141,7 +141,7 @@ export class SimulatedLog extends TestLog {
     return index;
   }
 
-  /** Starts an actor thread; what is at home there is hosted with its first message. */
+  /** Starts an actor thread. Each actor assigned to it is created when its first message is sent. */
   spawn(index: number): void {
     const { threads } = this.memory;
     if (threads.state(index) !== ThreadState.FREE) threads.release(index);
@@ -164,12 +164,12 @@ export class SimulatedLog extends TestLog {
     return this.#hosted.get(id);
   }
 
-  /** Kills the thread on which `actor` is at home, now. */
+  /** Immediately kills the thread that hosts `actor`. */
   killHostOf(actor: ActorId): void {
     this.supervisor.kill(this.threads[this.memory.homes.home(homeIndexOf(actor))]);
   }
 
-  /** Begins a procedure of a client; nothing happens when the client is dead. */
+  /** Starts a procedure on a client. Does nothing if the client is dead. */
   run<T>(
     client: number,
     procedure: (client: LogClient) => Procedure<T>,
@@ -181,13 +181,13 @@ export class SimulatedLog extends TestLog {
     return operation;
   }
 
-  /** Calls something of a client, as its application does. */
+  /** Runs `body` on a client's thread, as an application call. */
   act(client: number, body: () => void): void {
     const id = clientActor(client);
     this.world.act(id, () => this.#hosted.get(id)?.within(body));
   }
 
-  /** Begins an append of `text`. */
+  /** Starts an append of `text`. */
   append(
     client: number,
     text: string,
@@ -204,14 +204,14 @@ export class SimulatedLog extends TestLog {
     return operation;
   }
 
-  /** Runs the world until the operation has ended. */
+  /** Runs the simulator until the operation completes. */
   end<T>(operation: Operation<T>): Outcome<T> {
     this.world.run({ until: () => operation.outcome !== undefined });
     assert(operation.outcome !== undefined, 'an operation ends while something is left to happen');
     return operation.outcome;
   }
 
-  /** The same for one that has to succeed. */
+  /** Runs the simulator until the operation completes, and returns its value. Throws if it fails. */
   value<T>(operation: Operation<T>): T {
     const outcome = this.end(operation);
     if (outcome.kind === 'done') return outcome.value;
@@ -228,12 +228,12 @@ export class SimulatedLog extends TestLog {
     return this.value(this.run(client, procedure));
   }
 
-  /** The client with this incarnation; -1: none of the clients. */
+  /** Returns the index of the client with this incarnation, or -1 if there is none. */
   clientOf(incarnation: number): number {
     return this.clients.findIndex((client) => client.incarnation === incarnation);
   }
 
-  /** Whether every death so far was noticed. */
+  /** Whether every thread death so far has been detected. */
   get areAllNoticed(): boolean {
     const { threads } = this.memory;
     return this.threads.every(
@@ -241,7 +241,7 @@ export class SimulatedLog extends TestLog {
     );
   }
 
-  /** Whether all actors of the latest projection live on living threads, and nothing is owed. */
+  /** Whether every actor of the latest projection is on a live thread and no rebuild is pending. */
   get isWhole(): boolean {
     const map = this.map();
     const actors = map.units().map(unitActor);
@@ -253,7 +253,10 @@ export class SimulatedLog extends TestLog {
     return actors.every(isServed) && rebuildOf(map.projection) === undefined;
   }
 
-  /** The world's name for the actor that serves `to` now; brings the actor to life where it is at home. */
+  /**
+   * Returns the simulator id of the actor that now serves `to`, creating it on its host thread if
+   * necessary.
+   */
   #route(to: ActorId, type: number): ActorId {
     if (type === MessageType.JOURNAL_SYNC || type === MessageType.JOURNAL_TRIM) return JOURNAL;
     if (clientThreadOf(to) !== NO_THREAD) return to;

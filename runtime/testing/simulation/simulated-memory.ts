@@ -1,16 +1,17 @@
 /**
- * One actor's views on the memory of a simulated log. Every change to it is a kill point: the
- * actor's thread can die before it, with the one before done. And what a change depends on can be
- * frozen at one moment and used at a later one: a thread that stalls in flight, between its looks at
- * seal and projection and its write (protocol.md#flight). Its loads are in order all the same: once it has
- * seen of a slot what came after that moment, it sees the seals and projections that came before that.
+ * One actor's views of the memory of a simulated log. Every write is a kill point: the thread can die
+ * between any two writes.
+ *
+ * The seals and the projection can also be frozen and read later. This models a thread that stalls in
+ * flight between checking them and writing (protocol.md#flight). Loads remain ordered: once the thread
+ * reads a slot that changed after the freeze, it also sees the current seals and projection.
  */
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import type { ActorId } from '../../../actors/message.ts';
 import type { Projection } from '../../../actors/projection.ts';
 import type { UnitMemory } from '../../../shared-memory/unit-memory.ts';
 
-/** What is told of, AFTER it took place. */
+/** Callbacks that are invoked AFTER the corresponding write. */
 export interface MemoryNotes {
   sealed(actor: ActorId, epoch: number): void;
   proposed(actor: ActorId, projection: Projection, outcome: string): void;
@@ -21,12 +22,12 @@ export interface MemoryNotes {
   lockBroken(): void;
 }
 
-/** What was seen when a step began. */
+/** The values that were frozen when a step began. */
 interface Seen {
   readonly projection: Projection | undefined;
   readonly sealed: readonly number[];
   readonly sequencer: number;
-  /** By unit: the words of its slots. */
+  /** The slot words of each unit. */
   readonly slots: readonly Int32Array[];
 }
 
@@ -36,7 +37,7 @@ export class SimulatedMemory {
   readonly memory: LogMemory;
   #seen: Seen | undefined;
 
-  /** `effect` is where the actor may die. */
+  /** @param effect Called before every write. The actor may die inside this call. */
   constructor(buffers: LogBuffers, actor: ActorId, effect: () => void, notes: MemoryNotes) {
     const memory = new LogMemory(buffers);
     this.memory = memory;
@@ -44,7 +45,7 @@ export class SimulatedMemory {
       replace(target, name, (original) => (...values) => {
         effect();
         const result = original(...values);
-        // From here on the thread looks anew.
+        // After a write, the thread reads current values again.
         this.#seen = undefined;
         told?.(result, values);
         return result;
@@ -69,8 +70,8 @@ export class SimulatedMemory {
   }
 
   /**
-   * What seals and projections say now is what they say until the next change, until a slot is seen
-   * that has changed since, or thaw().
+   * Freezes the seals and the projection until the next write, the next read of a slot that has changed
+   * since, or thaw().
    */
   freeze(): void {
     const { memory } = this;
@@ -129,7 +130,7 @@ const SEQUENCER_CHANGES = [
 ];
 const VIEWS_CHANGES = ['hold', 'release', 'tryTake', 'give'];
 
-/** Puts another method in the place of one, in this object alone. */
+/** Replaces a method on this object only, without affecting its prototype. */
 export function replace(target: object, name: string, by: (original: Method) => Method): void {
   const original = Reflect.get(target, name) as Method;
   Reflect.set(

@@ -1,6 +1,6 @@
 /**
- * Watches a simulated log from outside: each request and its answer, each change of the projection.
- * Changes nothing, and tells the world which of the rare events took place.
+ * Observes every request, reply and projection change of a simulated log without affecting it, and marks
+ * the rare events that occur.
  */
 import type { Actor, ActorContext } from '../../../actors/actor.ts';
 import { homeIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../../actors/actor-ids.ts';
@@ -15,7 +15,7 @@ import type { Position } from '../../log/log-entry.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 import { type MemoryNotes, replace } from './simulated-memory.ts';
 
-/** The rare events that a run of many seeds has to meet. */
+/** The rare events that must each occur at least once in a run of many seeds. */
 export const RARE_EVENTS = [
   'filler won',
   "filler lost and completed the writer's value",
@@ -64,18 +64,18 @@ export const RARE_EVENTS = [
 export class Observer implements MemoryNotes {
   /** Positions granted for each stream, ascending. */
   readonly grants = new Map<number, Position[]>();
-  /** Base and last part of the latest whole checkpoint of the stream state. */
+  /** The base position and last part of the latest complete checkpoint of the stream state. */
   checkpoint: { readonly base: Position; readonly last: Position } | undefined;
-  /** Called when the sequencer's next build was made necessary. */
+  /** Called when a rebuild of the sequencer becomes required. */
   onRequired: () => void = () => {};
   /** Called after each new projection. */
   onProjection: (before: Projection, after: Projection) => void = () => {};
   readonly #world: World;
-  /** Unit and address at which a client's fill met a value, and that client. */
+  /** The fills that found a value already written, as "requester position" keys. */
   readonly #lostFills = new Set<string>();
-  /** Epochs in which a write of each client was refused. */
+  /** For each client, the epochs in which a seal rejected one of its writes. */
   readonly #sealedOut = new Map<number, Set<number>>();
-  /** Who sealed something of an epoch. */
+  /** For each epoch, the actors that sealed a unit or the sequencer. */
   readonly #sealers = new Map<number, Set<ActorId>>();
   readonly #wiped = new Set<ActorId>();
   #lastGrant: Position = -1;
@@ -89,10 +89,10 @@ export class Observer implements MemoryNotes {
     this.#log = log;
   }
 
-  /** For SimulatedLogOptions.wrap: sees what actors are asked. */
+  /** For SimulatedLogOptions.wrap: observes the requests that actors serve. */
   readonly wrap = (_id: ActorId, inner: Actor): Actor => new Watched(inner, this);
 
-  /** For SimulatedLogOptions.onClient: sees what a client answers by itself. */
+  /** For SimulatedLogOptions.onClient: observes the requests that a client serves itself. */
   readonly onClient = (client: LogClient): void => {
     const { oneSided, incarnation } = client;
     replace(oneSided, 'serve', (serve) => (request, reply) => {
@@ -109,7 +109,7 @@ export class Observer implements MemoryNotes {
     });
   };
 
-  /** `request` of the thread `requester` was answered with `reply`. */
+  /** Called when a request from the thread `requester` is answered. */
   answered(request: Message, reply: Message, requester: number): void {
     const { type } = request;
     const { outcome } = reply;
@@ -130,14 +130,14 @@ export class Observer implements MemoryNotes {
     if (outcome === SlotOutcome.WRITTEN) this.#lostFills.add(`${requester} ${place.position}`);
   }
 
-  /** What was answered before is answered again: it came twice. */
+  /** Called when a duplicate request is answered a second time. */
   answeredAgain({ type, outcome }: Message): void {
     this.#world.mark('request served twice');
     const isToken = type === MessageType.SEQUENCER_GRANTED && outcome === SlotOutcome.OK;
     if (isToken) this.#world.mark('two tokens for one request');
   }
 
-  /** An append has ended well; its entry says under which epoch it was written. */
+  /** Called when an append succeeds. The entry records the epoch in which it was written. */
   acknowledged(client: LogClient, position: Position): void {
     const map = this.#log?.map();
     if (map === undefined) return;
@@ -150,7 +150,7 @@ export class Observer implements MemoryNotes {
     if (isSettled && epoch < map.epoch) this.#world.mark('settle kept its own value');
   }
 
-  /** A client is handed a reply. */
+  /** Called when a client receives a reply. */
   #received(message: Message): void {
     if (message.type !== MessageType.SEQUENCER_GRANTED) return;
     if (message.outcome !== SlotOutcome.OK) return;
@@ -158,7 +158,7 @@ export class Observer implements MemoryNotes {
     if (message.epoch < newest) this.#world.mark('token from an old epoch dropped');
   }
 
-  /** A client has died: had it written the head of a position and not the tail? */
+  /** Called when a client dies. Checks whether it had written a chain's head but not its tail. */
   clientDied(incarnation: number): void {
     const log = this.#log;
     if (log === undefined) return;
@@ -240,7 +240,7 @@ export class Observer implements MemoryNotes {
   #granted(request: Message, reply: Message): void {
     if (reply.outcome !== SlotOutcome.OK) return;
     const { position } = reply;
-    // I5: nothing is granted twice, and nothing below what was granted before.
+    // I5: granted positions strictly increase.
     assert(position > this.#lastGrant, `tokens ascend: ${position} after ${this.#lastGrant}`);
     this.#lastGrant = position;
     for (let i = 0; i < request.extraCount; i++) {
@@ -251,7 +251,7 @@ export class Observer implements MemoryNotes {
     }
   }
 
-  /** The sequencer's memory was lost: what it has granted and no client has written is granted again. */
+  /** Called when the sequencer's memory is lost. Granted but unwritten positions may be granted again. */
   forgetGrants(tail: Position): void {
     this.#lastGrant = Math.min(this.#lastGrant, tail - 1);
   }
@@ -270,7 +270,7 @@ export class Observer implements MemoryNotes {
     world.mark(lostFill ? "filler lost and completed the writer's value" : 'reader repaired');
   }
 
-  /** Which position a unit's address is of, as the latest projection has it. */
+  /** Maps a request's unit and address to a log position, using the latest projection. */
   #placeOf({ to, position: address }: Message): Place | undefined {
     const log = this.#log;
     if (log === undefined || !isUnitActor(to)) return undefined;
@@ -286,14 +286,14 @@ export class Observer implements MemoryNotes {
     return undefined;
   }
 
-  /** Its unit refuses such requests now: this one was let through before. */
+  /** Returns true if the request's epoch is now sealed on its unit. */
   #isSealed({ to, epoch }: Message): boolean {
     const memory = this.#log?.memory;
     if (memory === undefined) return false;
     return memory.unit(unitIndexOf(to) % memory.unitCount).slots.sealedEpoch() >= epoch;
   }
 
-  /** Who wrote the value at `position` in `unit`; undefined when there is none. */
+  /** Returns the writer of the value at `position` in `unit`, or undefined if there is no value. */
   #writerAt(unit: number, position: Position): number | undefined {
     const log = this.#log;
     if (log === undefined) return undefined;
@@ -307,22 +307,24 @@ export class Observer implements MemoryNotes {
 
 interface Place {
   readonly unit: number;
-  /** In its chain, from the head. */
+  /** The unit's index in its chain. The head is 0. */
   readonly index: number;
   readonly position: Position;
 }
 
-/** More than there are numbers of operations. */
+/** An upper bound on operation numbers. */
 const OPERATIONS = 2 ** 32;
 
-/** Delegates everything, and tells the observer of each answer given within a receive. */
+/**
+ * Wraps an actor and reports to the observer each reply that the actor sends while it handles the request.
+ */
 class Watched implements Actor, ActorContext {
   readonly role: string;
   readonly #inner: Actor;
   readonly #observer: Observer;
   #context: ActorContext | undefined;
   #request: Message | undefined;
-  /** Requests that were answered, by requester and number. */
+  /** The answered requests, keyed by requester and operation number. */
   readonly #answered = new Set<number>();
 
   constructor(inner: Actor, observer: Observer) {
@@ -364,7 +366,7 @@ class Watched implements Actor, ActorContext {
   }
 
   send(message: Message): void {
-    // BEFORE it is sent: what was granted counts, even if its thread dies here.
+    // Report BEFORE sending, because a grant counts even if the thread dies during the send.
     const request = this.#request;
     if (request?.operation === message.operation) {
       this.#observer.answered(request, message, request.tenant);

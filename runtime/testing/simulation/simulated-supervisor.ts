@@ -1,6 +1,6 @@
 /**
- * The owner's part in a simulated log (supervision.ts, actor-system.ts): it notices that threads have
- * exited, tells the log, and replaces actor threads once nothing is at home on them.
+ * Plays the owner's role in a simulated log (supervision.ts, actor-system.ts). It detects thread exits,
+ * announces them to the log, and replaces an actor thread once no actor is assigned to it.
  */
 import { clientActor, clientThreadOf, isUnitActor } from '../../../actors/actor-ids.ts';
 import { type LogMemory, retireChunksOf } from '../../../actors/log-memory.ts';
@@ -20,30 +20,33 @@ import type { SimulatedThread } from './simulated-thread.ts';
 
 const LOOK_MS = 2;
 
-/** What the owner sees of its log. */
+/** The part of the log that the supervisor uses. */
 interface SupervisedLog {
   readonly world: World;
   readonly memory: LogMemory;
   readonly clients: readonly LogClient[];
-  /** By index in the thread table: the latest of each. */
+  /** The latest thread at each index of the thread table. */
   readonly threads: readonly SimulatedThread[];
-  /** Actors whose end was noticed. */
+  /** The actors whose exit was detected. */
   readonly exited: Set<ActorId>;
   onExited(id: ActorId): void;
   onSuspected(thread: number): void;
   map(): ProjectionMap;
   hosted(id: ActorId): HostedActor | undefined;
-  /** Starts a thread in the place of one that has ended. */
+  /** Starts a replacement for a thread that has exited. */
   spawn(index: number): void;
 }
 
 export class Supervisor {
   readonly #log: SupervisedLog;
-  /** The owner's own: never killed. */
+  /** The owner's thread, which is never killed. */
   readonly #thread: SimulatedThread;
-  /** Milliseconds until the owner repairs the log for a thread that waits; Infinity: never. */
+  /**
+   * Milliseconds that a pending thread replacement waits before the owner repairs the log, or Infinity for
+   * never.
+   */
   ownRepairMs = Number.POSITIVE_INFINITY;
-  /** Client that the owner repairs with. */
+  /** Runs a repair on the owner's client, then calls `then`. */
   repairer: ((then: () => void) => void) | undefined;
 
   constructor(log: SupervisedLog, thread: SimulatedThread) {
@@ -51,7 +54,7 @@ export class Supervisor {
     this.#thread = thread;
   }
 
-  /** After every event: where one actor of a thread was killed, the thread was. */
+  /** Runs after every event. If any actor of a thread was killed, kills the whole thread. */
   look(): void {
     const { threads, world } = this.#log;
     for (const thread of threads) {
@@ -82,7 +85,7 @@ export class Supervisor {
     world.schedule(world.faults.detectionMs, () => this.#notice(thread, actors));
   }
 
-  /** What the monitor asks for. */
+  /** Called by the monitor for a stalled thread. Kills the thread after a short delay. */
   onStalled(index: number, incarnation: number): void {
     const { world, threads } = this.#log;
     world.mark('stalled thread suspected');
@@ -93,7 +96,7 @@ export class Supervisor {
     });
   }
 
-  /** A thread that rings one that is not stalled sees its heart beat. */
+  /** Makes a thread that is neither dead nor stalled answer each wake-up signal with a heartbeat. */
   beatWhenRung(table: ThreadTable): void {
     const { threads, world } = this.#log;
     replace(table, 'ring', (ring) => (index) => {
@@ -124,7 +127,9 @@ export class Supervisor {
     if (thread.index < memory.sizes.actorThreads) this.#replace(thread.index, 0);
   }
 
-  /** A new thread once the place of the dead one is empty, or no other thread could take over. */
+  /**
+   * Starts a new thread once the dead thread's actors have moved, or if no other thread can take them over.
+   */
   #replace(index: number, waitedMs: number): void {
     const log = this.#log;
     const isHome = actorsAt(log.memory, log.map(), index).length > 0;

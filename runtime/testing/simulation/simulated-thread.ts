@@ -1,6 +1,6 @@
 /**
- * A thread of a simulated log: a tenant of the thread table, its flight, and what it hosts. Its
- * actors are actors of the world; when one of them dies they all do.
+ * A thread of a simulated log: its record in the thread table, its flight, and the simulator actors that it
+ * hosts. When one of these actors dies, they all die.
  */
 import type { ActorId } from '../../../actors/message.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -11,7 +11,7 @@ import {
   type ThreadTable,
 } from '../../../shared-memory/thread-table.ts';
 
-/** A flight that the dead do not leave: only the notice of their exit ends it. */
+/** A flight that a dead thread never leaves. It ends only when the thread's exit is detected. */
 class MortalFlight extends Flight {
   readonly #dies: () => boolean;
 
@@ -29,14 +29,14 @@ export class SimulatedThread {
   readonly index: ThreadIndex;
   readonly incarnation: number;
   readonly flight: Flight;
-  /** What lives here, by the names of the world. */
+  /** The simulator ids of the actors on this thread. */
   readonly hosted = new Set<ActorId>();
-  /** It takes no step any more; the log may not have been told. */
+  /** Whether the thread has died. The log may not have detected this yet. */
   dead = false;
   /** Virtual time up to which the thread as a whole is stalled. */
   stalledUntil = 0;
 
-  /** `isAlive` asks the world. */
+  /** @param isAlive Asks the simulator whether an actor is alive. */
   constructor(threads: ThreadTable, index: ThreadIndex, isAlive: (id: ActorId) => boolean) {
     this.index = threads.claim(index, index + 1);
     assert(this.index !== NO_THREAD, 'a thread has an index of its own');

@@ -1,8 +1,8 @@
 /**
- * One seed of the log's simulation: clients append, read, fill, trim, play streams and reconfigure
- * while the world delays, reorders, loses, stalls and kills, and threads and memories come and go.
- * Then nothing fails any more: everything under way has to end, every position is decided, and what
- * happened is checked against the contract. Throws at the first thing wrong.
+ * Runs one seed of the log simulation. Clients append, read, fill, trim, play streams and reconfigure while
+ * the simulator delays, reorders and drops messages, stalls and kills threads, and loses memories. Then the
+ * faults stop: every pending operation must complete, every position is decided, and the history is checked
+ * against the log's contract. Throws at the first violation.
  */
 
 import { clientActor, unitActor } from '../../../actors/actor-ids.ts';
@@ -28,15 +28,15 @@ import { Invariants } from './simulated-invariants.ts';
 import { SEQUENCER, SimulatedLog, type SimulatedLogOptions } from './simulated-log.ts';
 import { Observer } from './simulated-observer.ts';
 
-/** The faults end at this time, if the clients have not ended before. */
+/** The faults end at this time, or earlier if the clients finish first. */
 const FAULTS_END_MS = 4000;
 const STEPS_MAX = 200_000;
-/** Once nothing fails any more, everything ends within this time. */
+/** After the faults end, every operation must complete within this time. */
 const LIVENESS_MS = 5000;
 const OWN_REPAIR_MS = 20;
-/** The latest of what waits for higher priorities, or comes a second time. */
+/** The maximum delay of a duplicated message or of a step deferred by priority. */
 const LATE_MS_MAX = 400;
-/** Trimmed memory is reclaimed some time later. */
+/** How long to wait for trimmed memory to be reclaimed. */
 const ROOM_MS = 20;
 const HELD_BACK_MS_MAX = 200;
 const CHUNKS_LEAST = 3;
@@ -46,7 +46,7 @@ interface Shape extends SimulatedLogOptions {
   readonly clients: number;
   readonly chunks: number;
   readonly housekeeper: boolean;
-  /** Clients reconfigure now and then. */
+  /** Whether clients occasionally reconfigure. */
   readonly reconfigures: boolean;
   readonly tearRate: number;
   readonly ownRepairs: boolean;
@@ -67,7 +67,7 @@ export function simulateLog(seed: number, createWorld: CreateWorld): undefined {
 
 function drawShape(random: Random): Shape {
   const links: LinkKind[][] = [['mailbox'], ['direct'], ['mailbox', 'direct']];
-  // Some appends go straight through, without an event between their steps.
+  // In some seeds, appends run without other events between their steps.
   const isPaced = random.chance(0.8);
   return {
     chains: 1 + random.below(2),
@@ -87,12 +87,12 @@ function drawShape(random: Random): Shape {
   };
 }
 
-/** In some seeds there is no room for all entries. */
+/** Picks the number of chunks. In some seeds, the log is too small for all entries. */
 function drawChunks(random: Random): number {
   return random.chance(0.25) ? CHUNKS_LEAST + random.below(6) : CHUNKS_PLENTY;
 }
 
-/** Clients, or the threads of actors, or all of them; the world kills few of them in a run. */
+/** Picks the actors that the simulator may kill: none, clients, service actors, or both. */
 function drawKillable(random: Random, { clients, housekeeper }: Shape): number[] {
   const some = Array.from({ length: clients }, (_, i) => clientActor(i));
   const actors = housekeeper ? [SEQUENCER, HOUSEKEEPER] : [SEQUENCER];
@@ -111,7 +111,7 @@ class Seed {
   readonly #plan: ChaosPlan;
   readonly #shape: Shape;
   readonly #tears: Tears;
-  /** Acts for the owner: nothing happens to it. */
+  /** The index of the client that acts as the owner. Faults never affect it. */
   readonly #owner: number;
 
   constructor(world: World, shape: Shape, plan: ChaosPlan, random: Random) {
@@ -153,17 +153,17 @@ class Seed {
     const { duplicateRate, lagMs } = world.faults;
     world.stopFaults();
     this.#log.supervisor.ownRepairMs = OWN_REPAIR_MS;
-    // Liveness: once nothing fails any more, everything under way comes to an end.
+    // Liveness: after the faults end, every pending operation completes.
     const end = world.now() + LIVENESS_MS;
     const areQuiet = (): boolean => this.#clients.allEnded() && this.#clients.areQuiet();
     world.run({ untilMs: end - LIVENESS_MS / 2, until: areQuiet });
-    // A checkpoint waits for the sequencer's lock as long as its owner is not replaced, which is left
-    // to the housekeeper.
+    // A checkpoint waits for the sequencer's lock until the lock's dead owner is replaced. Without a
+    // housekeeper, the owner has to do that repair.
     const waits = this.#clients.checkpoints > 0 && !this.#shape.housekeeper;
     if (waits) this.#log.run(this.#owner, repair);
     world.run({ untilMs: end, until: areQuiet });
     this.#clients.checkAllEnded();
-    // What comes late would change the log while it is looked at.
+    // Let late messages arrive now, so that they cannot change the log during the audit.
     if (duplicateRate > 0 || lagMs > 0) world.run({ untilMs: world.now() + LATE_MS_MAX });
     this.#restore();
     if (this.#shape.chunks !== CHUNKS_PLENTY) this.#complete();
@@ -175,7 +175,7 @@ class Seed {
     if (client !== undefined) this.#observer.clientDied(client.incarnation);
   }
 
-  /** A thread in flight on shared memory: seals and the reuse of trimmed memory wait for it. */
+  /** Keeps a thread in flight for a while, which delays seals and the reuse of trimmed memory. */
   #holdBack(): void {
     const { random } = this.#world;
     const { flight } = this.#log.threads[this.#log.bystander];
@@ -185,7 +185,7 @@ class Seed {
     this.#world.schedule(end, () => flight.leave());
   }
 
-  /** Brings the log back to full strength, as the housekeeper does where there is one. */
+  /** Restores full replication, as the housekeeper would. */
   #restore(): void {
     const log = this.#log;
     const world = this.#world;
@@ -194,7 +194,7 @@ class Seed {
     const isOver = (): boolean => log.isWhole && log.areAllNoticed;
     for (;;) {
       world.run({ untilMs: Math.min(end, world.now() + 50), until: isOver });
-      // The last death may still hold up the client that reconfigures.
+      // The most recent thread death may still block the reconfiguring client.
       const outcome = isOver() ? log.end(log.run(this.#owner, repairAndRestore)) : undefined;
       if (outcome?.kind === 'done') break;
       assert(world.now() < end, 'the log is whole again');
@@ -205,14 +205,14 @@ class Seed {
     log.ran(this.#owner, (client) => changeAsAsked(client, { sequencer: 'replace' }));
   }
 
-  /** A copy takes room that a full log does not have: then it has to be trimmed. */
+  /** Trims the log, because a full log has no capacity for copying entries. */
   #makeRoom(): void {
     if (this.#shape.chunks === CHUNKS_PLENTY) return;
     this.#world.mark('trim made room for a copy');
     this.#trimAll();
   }
 
-  /** The same for the values that their writers left to others. */
+  /** Completes partially written positions, and trims the log if it is too full for that. */
   #complete(): void {
     const log = this.#log;
     for (let position = 0; position < log.tail; position++) {
@@ -222,13 +222,13 @@ class Seed {
     }
   }
 
-  /** What is trimmed is reclaimed by then. */
+  /** Trims the whole log and waits until the memory is reclaimed. */
   #trimAll(): void {
     const log = this.#log;
-    // As their links do once they are idle for a while (mailbox-link.ts).
+    // Make the clients go idle, as their links do after a period of inactivity (mailbox-link.ts).
     for (const [index, client] of log.clients.entries()) log.act(index, () => client.rest());
     log.end(log.run(this.#owner, (client) => trimPrefix(client, log.tail)));
-    // What the dead have leased and never used waits for a reclaim, and an empty log is not trimmed.
+    // Unused chunks leased by dead threads need a reclaim, which a trim of an empty log does not trigger.
     const owner = log.clients[this.#owner];
     log.act(this.#owner, () => {
       for (const unit of log.map().units()) owner.nudge(unitActor(unit));
@@ -249,7 +249,7 @@ class Seed {
     const history = this.#clients.history();
     this.#markFates(history, final);
     const violations = checkLog(history, final).filter(
-      // What the sequencer's memory has forgotten, its tail may go back to.
+      // The tail may decrease if the sequencer's memory is lost.
       ({ rule }) => !(this.#plan.losesSequencer && 'efg'.includes(rule)),
     );
     if (violations.length > 0) {
@@ -259,10 +259,10 @@ class Seed {
     this.#checkServes(mayLose);
   }
 
-  /** What became of appends of which it was not known. */
+  /** Marks whether appends with an unknown outcome ended up in the log. */
   #markFates(history: readonly LoggedOperation[], final: readonly FinalState[]): void {
     const there = new Set(final.map((one) => (typeof one === 'string' ? '' : one.value)));
-    // What was trimmed is unknown, unless it was read before.
+    // A trimmed value is unknown unless it was read earlier.
     for (const { outcome, value } of history) if (outcome === 'value') there.add(value);
     const isTrimmed = final.includes('trimmed');
     for (const { kind, outcome, value } of history) {
@@ -272,7 +272,7 @@ class Seed {
     }
   }
 
-  /** A log that is whole takes appends; if it is full, once all of it is trimmed. */
+  /** Checks that the repaired log accepts an append, after a complete trim if it is full. */
   #checkServes(mayLose: boolean): void {
     const end = this.#world.now() + LIVENESS_MS;
     let append = this.#log.append(this.#owner, 'in the end');

@@ -1,6 +1,6 @@
 /**
- * The log in the simulator. SEED=n repeats one seed, SEEDS=n runs so many, SEEDS_LOG=n too, and no other test
- * does.
+ * Runs the log in the simulator. SEED=n repeats one seed. SEEDS=n sets the number of seeds, and SEEDS_LOG=n
+ * sets it for this test only.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -12,9 +12,9 @@ import { simulateLog } from './simulated-workload.ts';
 const simulation = suite('simulation of the log');
 
 const SEEDS = Number(process.env.SEEDS ?? amount('SEEDS_LOG', { short: 40, long: 4000 }));
-/** After this many seeds, everything rare has happened at least once. */
+/** With this many seeds, every rare event must occur at least once. */
 const SEEDS_OF_THE_RARE = 4000;
-/** Faults, which have to take place for anything else to mean something. */
+/** Faults that must occur. Otherwise a passing run would prove little. */
 const FAULTS = [
   'messages lost',
   'messages overtaken',
@@ -35,7 +35,7 @@ const FAULTS = [
   'clock jumped',
 ];
 
-simulation(`keeps its contract in ${SEEDS} seeds`, () => {
+simulation(`satisfies its contract in ${SEEDS} seeds`, () => {
   const report = runSeeds({
     name: 'log',
     count: SEEDS,

@@ -1,4 +1,4 @@
-/** The memory of every log whose steps a test chooses: without mailboxes, for some dozens of entries. */
+/** Allocates the memory of a log for deterministic tests: a few dozen entries, and no mailboxes. */
 
 import { HOMES, sequencerActor } from '../../../actors/actor-ids.ts';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
@@ -22,20 +22,20 @@ export interface SmallSizes {
   readonly replicas: number;
   readonly actorThreads: number;
   readonly attachMax: number;
-  /** K, the backpointers of a stream and entry. */
+  /** K, the number of backpointers per stream in an entry. */
   readonly backpointers: number;
-  /** Addresses a storage unit holds at once; a power of two. */
+  /** The number of addresses that a storage unit holds at once. Must be a power of two. */
   readonly slots: number;
   readonly chunks: number;
   readonly chunkBytes: number;
-  /** The limit; none if not given, so that the units themselves fill up. */
+  /** The log's size limit. Defaults to no limit, so that the units themselves fill up. */
   readonly logBytes: number;
-  /** Verdicts that are kept of commits; none if not given. */
+  /** The number of commit verdicts to retain. Defaults to 0. */
   readonly verdicts: number;
-  /** Whether one of the actor threads is the journal's. */
+  /** Whether the log is on disk, in which case one actor thread runs the journal. */
   readonly isKept: boolean;
   readonly hasSequencer: boolean;
-  /** Explorers keep these low: they copy the memory at each step. */
+  /** Explorers set these low, because they copy the memory at each step. */
   readonly epochsMax: number;
   readonly streamsMax: number;
 }
@@ -43,16 +43,16 @@ export interface SmallSizes {
 export type GivenSizes = Partial<SmallSizes> &
   Pick<SmallSizes, 'storageUnits' | 'replicas' | 'actorThreads' | 'attachMax'>;
 
-/** Small, so that chunks change hands often. */
+/** Small, so that chunks are reused often. */
 const CHUNK_BYTES = 256;
 const STREAMS_MAX = 24;
-/** So few that a thread is often a lap behind. */
+/** Small, so that the ring of grants often wraps around before a thread has read it. */
 const GRANTS_KEPT = 32;
 const USAGE_SAMPLES = 1024;
 const EPOCHS_MAX = 512;
 const PROJECTION_BYTES = 1024;
 
-/** A log in its first epoch, whose threads are not claimed yet. A kept one is still to be filled. */
+/** Creates a log in its first epoch with no threads claimed. The caller must still load an on-disk log. */
 export function smallLog(sizes: GivenSizes): { buffers: LogBuffers; memory: LogMemory } {
   const { storageUnits, replicas, hasSequencer = true, isKept } = sizes;
   const buffers = smallBuffers(sizes);

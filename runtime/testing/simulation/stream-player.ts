@@ -1,6 +1,6 @@
 /**
- * Plays one stream for a test and remembers what it was given. Goes on where history was trimmed,
- * as an application with a checkpoint would.
+ * Plays one stream for a test and records the delivered entries. It continues past trimmed history, as an
+ * application with a checkpoint would.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -14,11 +14,11 @@ const decoder = new TextDecoder();
 export class StreamPlayer {
   readonly client: LogClient;
   readonly stream: StreamId;
-  /** Positions delivered since the beginning of history last moved, ascending. */
+  /** The positions delivered since the player last restarted after a trim, in ascending order. */
   positions: Position[] = [];
-  /** Every position of the stream below it was delivered, or is junk or trimmed. */
+  /** Every position of the stream below this position was delivered, or is junk or trimmed. */
   playedTo: Position = 0;
-  /** Set while play() is under way, by the client that runs it. */
+  /** The caller sets this while play() is in progress. */
   playing = false;
   onEntry: (position: Position, text: string) => void = () => {};
   #reader: StreamReader;
@@ -29,9 +29,9 @@ export class StreamPlayer {
     this.#reader = new StreamReader(client, stream);
   }
 
-  /** Syncs and reads all there is, with next() or with play(). */
+  /** Syncs and reads all available entries, with the reader's next() or play(). */
   *play(byNext: boolean): Procedure<void> {
-    // What was issued before the sync is in the list after it.
+    // The sync finds every position that was granted before it began.
     const tail = this.client.memory.sequencer.tail();
     const synced = yield* this.#sync();
     if (synced) {
@@ -40,7 +40,7 @@ export class StreamPlayer {
     }
   }
 
-  /** False: history was trimmed above what was read; the player begins anew. */
+  /** Syncs the reader. If unread history was trimmed, restarts the player and returns false. */
   *#sync(): Procedure<boolean> {
     try {
       yield* this.#reader.sync();
@@ -54,7 +54,7 @@ export class StreamPlayer {
     }
   }
 
-  /** True when nothing is left. Passes over a position that was trimmed. */
+  /** Reads entries and returns true at the end. At a trimmed position, skips it and returns false. */
   *#advance(byNext: boolean): Procedure<boolean> {
     try {
       if (byNext) {

@@ -1,10 +1,10 @@
 /**
- * The log of every test that chooses steps: production clients over a small memory, all on one thread. What
- * extends it says only how the next step is chosen:
+ * The base class for logs in deterministic tests: production clients over a small memory, all on one
+ * thread. Subclasses only define how the next step is chosen:
  *
- *   SimulatedLog   by chance, from a seed
+ *   SimulatedLog   randomly, from a seed
  *   ScriptedLog    by a script
- *   ExploredLog    in every order, by going back to an earlier memory
+ *   ExploredLog    in every order, by restoring earlier memory states
  */
 import { LatestProjection } from '../../../actors/layout-store.ts';
 import { type LogBuffers, type LogMemory, tailOf } from '../../../actors/log-memory.ts';
@@ -20,7 +20,7 @@ import { type GivenSizes, smallLog } from './small-log.ts';
 
 export interface TestLogOptions extends GivenSizes {
   readonly times?: Partial<ClientTimes>;
-  /** Clients that wait for too long reconfigure by themselves. */
+  /** Whether a client that waits too long repairs the log itself. */
   readonly repairs?: boolean;
 }
 
@@ -50,7 +50,7 @@ export class TestLog {
     return new LogClient({ membership: membershipOf(own.memory), ...this.#shared, ...own });
   }
 
-  /** The newest projection, whatever the clients know of it. */
+  /** Returns the newest projection, even if the clients do not know it yet. */
   map(): ProjectionMap {
     return this.latest.map();
   }
@@ -63,7 +63,7 @@ export class TestLog {
     return tailOf(this.memory, this.map());
   }
 
-  /** Granted, and not complete on its chain. */
+  /** Returns true if the position is granted but not yet written to the end of its chain. */
   isHole(position: Position): boolean {
     const map = this.map();
     const last = map.chainOf(position).at(-1);
@@ -73,8 +73,8 @@ export class TestLog {
   }
 
   /**
-   * What each replica holds at `position`, head first: a state, or writer and text of a value. Below the
-   * window, the file is the only replica.
+   * Describes what each replica holds at `position`, head first (see describeHeld()). Below the window, the
+   * file is the only replica.
    */
   at(position: Position): string[] {
     const { file, sequencer } = this.memory;
@@ -92,7 +92,7 @@ export class TestLog {
   }
 }
 
-/** A state, or the writer and text of an entry. */
+/** Returns the slot's state, or `thread/sequence:text` for an entry. */
 export function describeHeld(held: Held): string {
   if (typeof held === 'string') return held;
   const { thread, sequence } = held.writer;
