@@ -69,7 +69,7 @@ class Bench {
     });
   }
 
-  /** Text, epoch, and the positions that its streams name. */
+  /** Returns an entry's text, its writer, and each of its streams followed by the backpointers. */
   read(unit: number, address: number, position: number): [string, number, number[][]] {
     const { reader, bytes } = this.units[unit];
     assert.is(reader.locate(address, position), SlotOutcome.WRITTEN);
@@ -100,7 +100,7 @@ lanes('writes an entry to every replica, linked into its streams', () => {
   assert.is(bench.sequencer.tail(), FROM + 3);
 });
 
-lanes('goes round the chains', () => {
+lanes('distributes entries across the chains round-robin', () => {
   const bench = new Bench(3, 1);
   for (let i = 0; i < 7; i++) assert.is(bench.append(`${i}`), FROM + i);
   // Chain i begins at address i.
@@ -110,7 +110,7 @@ lanes('goes round the chains', () => {
 });
 
 lanes(
-  'declines, and changes nothing, after a notice, at its limit, when closed, and without room',
+  'declines without side effects after a notice, at its limit, when closed, and when full',
   () => {
     const bench = new Bench();
     bench.threads.notice();
@@ -136,7 +136,7 @@ lanes('declines positions below its range, which are written elsewhere', () => {
   assert.is(bench.sequencer.tail(), FROM - 1);
 });
 
-lanes('declines once the disk refuses entries', () => {
+lanes('declines once the disk rejects entries', () => {
   const bench = new Bench();
   bench.sequencer.refuse(0);
   assert.is(bench.append('one'), FROM, 'it has taken them all the time');
@@ -144,7 +144,7 @@ lanes('declines once the disk refuses entries', () => {
   assert.is(bench.append('two'), DECLINED);
 });
 
-lanes('declines while another thread has the lock', () => {
+lanes('declines while another thread holds the lock', () => {
   const bench = new Bench();
   assert.ok(bench.sequencer.tryLock(99));
   assert.is(bench.append('one'), DECLINED);
@@ -152,7 +152,7 @@ lanes('declines while another thread has the lock', () => {
   assert.is(bench.append('one'), FROM);
 });
 
-lanes('loses a position that a filler has decided, and goes on behind it', () => {
+lanes('gives up a position that a filler has decided, and continues after it', () => {
   const bench = new Bench();
   assert.is(bench.units[0].slots.tryJunk(0), SlotOutcome.OK);
   const { chunks } = bench.units[0];
@@ -167,7 +167,7 @@ lanes('loses a position that a filler has decided, and goes on behind it', () =>
   assert.is(bench.append('two'), FROM + 1);
 });
 
-lanes('has appended what a reader has already copied to the next replica', () => {
+lanes('succeeds if a reader has already copied the entry to the next replica', () => {
   const bench = new Bench();
   assert.is(bench.units[1].slots.tryWrite(0, 4096), SlotOutcome.OK);
   assert.is(bench.append('one'), FROM);

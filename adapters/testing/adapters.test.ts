@@ -1,4 +1,4 @@
-/** Every adapter within the real package, in every place. */
+/** Tests every adapter with its real package, in each configuration of places.ts. */
 import { suite } from 'uvu';
 import { attach, open, type Tango } from '../../index.ts';
 import { someOf } from '../../shared-memory/testing/amounts.ts';

@@ -1,4 +1,4 @@
-/** keyv 6, whose suite is not on npm, and cache-manager. */
+/** Test cases for cache-manager and for keyv 6, whose own test suite is not on npm. */
 import assert from 'node:assert/strict';
 import { createCache } from 'cache-manager';
 import { Keyv } from 'keyv';

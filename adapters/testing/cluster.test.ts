@@ -1,4 +1,7 @@
-/** The adapters over etcd. Two logs stand for two processes, and the second hears from etcd late. */
+/**
+ * Tests the adapters over etcd. Two logs represent two processes, and etcd's replies to the second are
+ * delayed.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -194,7 +197,7 @@ test('sessions: a read sees an earlier write that was not awaited', async (_here
   await Promise.all([...saves, touched]);
 });
 
-test('limits: hits that queue share an entry, and a bad hit fails alone', async (_here, there) => {
+test('limits: queued hits share an entry, and a bad hit fails alone', async (_here, there) => {
   const [hits, broken] = [expressLimit(there), expressLimit(there)];
   const { appends } = late.stats().thread;
   const all = await Promise.all(Array.from({ length: 50 }, () => hits.increment('a')));
@@ -214,7 +217,7 @@ test('limits: hits that queue share an entry, and a bad hit fails alone', async 
   );
 });
 
-test('level: iterators and snapshots have earlier writes, and no later ones', async (here, there) => {
+test('level: iterators and snapshots see earlier writes but no later ones', async (here, there) => {
   const [one, other] = [new TangoLevel(here), new TangoLevel(there)];
   await other.open();
   assert.deepEqual([other.supports.permanence, other.supports.implicitSnapshots], [true, false]);
@@ -233,7 +236,7 @@ test('level: iterators and snapshots have earlier writes, and no later ones', as
   assert.deepEqual(await other.getMany(['a', 'b'], { snapshot }), ['first', undefined]);
 });
 
-test('level: a signal ends the wait for etcd', async (here) => {
+test('level: a signal aborts the wait for etcd', async (here) => {
   const database = new TangoLevel(here);
   await database.open();
   etcd.members[0].pause();
@@ -245,12 +248,12 @@ test('level: a signal ends the wait for etcd', async (here) => {
   }
 });
 
-test('a transaction that only reads is up to date when other reads advance the view', async (here, there) => {
+test('a read-only transaction is current when other reads advance the view', async (here, there) => {
   for (let i = 0; i < 3; i++) {
     await here.set('a', i);
     let isDone = false;
     const read = late.transact(() => there.get('a')).finally(() => (isDone = true));
-    // These reads play the change before the transaction has its answer from etcd.
+    // These reads apply the change before the transaction gets its reply from etcd.
     while (!isDone) await new Promise((resolve) => setImmediate(() => resolve(there.size)));
     assert.equal(await read, i);
   }

@@ -1,4 +1,4 @@
-/** What the cases of the adapters are made of. */
+/** Types and helpers shared by the adapters' test cases. */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,10 +8,10 @@ export const HOUR_MS = 3_600_000;
 
 export interface Setting {
   readonly tango: Tango;
-  /** A new map, as two clients of the log see it: each has a view of its own, as a thread has. */
+  /** Opens a new map in two clients of the log. Each client has its own view, as a thread would. */
   maps(): Promise<TangoMap[]>;
   sortedMaps(): Promise<TangoSortedMap[]>;
-  /** Date.now() stands still but for this. */
+  /** Advances the fake clock. Date.now() does not change otherwise. */
   pass(ms: number): void;
 }
 
@@ -33,7 +33,7 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   return all;
 }
 
-/** Whether an immediate runs while `step` is awaited repeatedly, with a millisecond of work in between. */
+/** Returns true if an immediate runs while `step` is awaited in a loop with 1 ms of work per iteration. */
 export async function letsEventLoopRun(step: () => Promise<unknown>): Promise<boolean> {
   await step();
   let hasRun = false;
@@ -45,7 +45,7 @@ export async function letsEventLoopRun(step: () => Promise<unknown>): Promise<bo
   return hasRun;
 }
 
-/** Keeps the thread busy. */
+/** Busy-waits for `ms` milliseconds. */
 export function work(ms: number): void {
   for (const end = performance.now() + ms; performance.now() < end; );
 }

@@ -1,4 +1,4 @@
-/** What holds for all seven subpaths. */
+/** Test cases that apply to all seven adapter entry points. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
@@ -36,7 +36,7 @@ const isRefusal = (error: unknown): boolean =>
 export const entryCases: Cases = {
   async 'each peer is optional, without a version range, and has a subpath for import and require'() {
     assert.equal(PEERS.length, 7);
-    // npm refuses to install beside a version outside a range, even if that adapter is never imported.
+    // With a version range, npm would reject other versions even if the adapter is never imported.
     assert.equal(about.peerDependencies, undefined);
     for (const peer of PEERS) {
       assert.deepEqual(about.peerDependenciesMeta[peer], { optional: true });

@@ -1,4 +1,4 @@
-/** A proxy that delays what etcd sends. It has a thread of its own, so a test may block. Posts its port. */
+/** A proxy that delays etcd's replies. It runs in a worker so that the test can block, and posts its port. */
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 

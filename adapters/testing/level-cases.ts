@@ -1,4 +1,4 @@
-/** What the suite of abstract-level cannot see: several threads, the log, and failures. */
+/** Test cases for what abstract-level's own suite does not cover: multiple threads, the log, and failures. */
 import assert from 'node:assert/strict';
 import { TangoLevel } from '../abstract-level.ts';
 import { type Cases, letsEventLoopRun } from './contract.ts';
@@ -22,7 +22,7 @@ export const levelCases: Cases = {
     const [one, other] = (await sortedMaps()).map((map) => new TangoLevel(map));
     await one.batch(['a', 'b', 'c'].map(put));
     const keys = one.keys();
-    // Over etcd the moment is fixed only once the cluster has answered.
+    // Over etcd, the iterator's snapshot is fixed only once the cluster has replied.
     if (!one.supports.implicitSnapshots) await keys.next().then(() => keys.seek('a'));
     await other.clear();
     assert.equal(await one.get('b'), undefined);

@@ -1,4 +1,4 @@
-/** The rate limiters of Express and Fastify, each with two views of its map. */
+/** Test cases for the Express and Fastify rate limiters, each using two views of its map. */
 import assert from 'node:assert/strict';
 import fastifyLimit, { type RateLimitPluginOptions } from '@fastify/rate-limit';
 import express from 'express';
@@ -254,7 +254,10 @@ function hourly(map: Parameters<typeof store>[0]): ReturnType<typeof store> {
   return made;
 }
 
-/** A server for each view, by default with one request an hour. What is returned asks them in turn. */
+/**
+ * Creates a server per view, limited to one request per hour by default. Returns a function that sends
+ * requests to the servers round-robin.
+ */
 async function limited(
   views: readonly TangoMap[],
   options: RateLimitPluginOptions,

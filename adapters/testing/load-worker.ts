@@ -1,4 +1,6 @@
-/** An Express server that answers with what the limiter and the session have counted. Posts its URL. */
+/**
+ * An Express server that responds with the limiter's and the session's counts. It posts its URL when ready.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import express from 'express';
 import { type AugmentedRequest, rateLimit } from 'express-rate-limit';

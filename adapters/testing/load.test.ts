@@ -1,4 +1,4 @@
-/** Eight Express servers with one limiter and one store of sessions, and browsers that go round them. */
+/** Up to eight Express servers share one limiter and one session store, and browsers rotate among them. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -13,7 +13,7 @@ const SERVER = new URL(`./load-worker${extname(import.meta.url)}`, import.meta.u
 const THREADS = amount('THREADS', { short: 2, long: 8 });
 const VISITS = amount('VISITS', { short: 4, long: 8 });
 const BROWSERS = 3 * THREADS;
-/** All come from one address, so every thread counts on the same key. */
+/** All requests come from one address, so every thread increments the same key. */
 const REQUESTS = BROWSERS * VISITS * 2;
 
 const load = suite('adapters under load');

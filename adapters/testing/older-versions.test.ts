@@ -1,6 +1,6 @@
 /**
- * The adapters with older major versions of their packages; with SUITES=1, after
- * `npm ci --prefix adapters/testing/suites`.
+ * Tests the adapters with older major versions of their packages. Run it with SUITES=1, after `npm ci
+ * --prefix adapters/testing/suites`.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
@@ -20,7 +20,7 @@ type Aliases = Readonly<Record<string, string>>;
 const older = suite('older versions of the packages');
 const ifAsked = process.env.SUITES === '1' ? older : older.skip;
 
-/** Runs Node in a copy of the adapters, which resolves the names of `aliases` to those versions. */
+/** Runs Node in a copy of the adapters in which the packages in `aliases` resolve to the older versions. */
 async function run(aliases: Aliases, args: string[], env: object = {}): Promise<string> {
   const copy = mkdtempSync(join(tmpdir(), 'tangolog-versions-'));
   const link = (target: string, path: string): void => {
@@ -57,7 +57,7 @@ async function run(aliases: Aliases, args: string[], env: object = {}): Promise<
   }
 }
 
-/** The `count` cases whose names match `pattern` pass. */
+/** Defines a test that expects exactly `count` cases to match `pattern` and pass. */
 function testCases(aliases: Aliases, pattern: string, count: number): void {
   ifAsked(`${Object.values(aliases)[0]} passes the cases of the current version`, async () => {
     const env = { CASE: pattern, LONG: '', NO_COLOR: '1' };
@@ -73,7 +73,7 @@ function testProgram(program: string, aliases: Aliases): void {
 }
 
 const FASTIFY_4 = { fastify: 'fastify-4', '@fastify/cookie': '@fastify/cookie' };
-/** Leaves out the cases for features that a version lacks. */
+/** Returns a pattern that excludes the cases for features that a version lacks. */
 const fastifyLimitWithout = (...features: string[]): string =>
   `^(?!.*(${features.join('|')})).*fastify-rate-limit:`;
 

@@ -1,4 +1,4 @@
-/** Where adapters are tested: over both links, in memory and on disk. */
+/** A configuration in which the adapters are tested: either link, in memory or on disk. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import type { OpenOptions } from '../../index.ts';
 
 export interface Place {
   readonly name: string;
-  /** Disposing of it removes the directory. */
+  /** Returns the options for open(). Disposing of the result removes the directory. */
   prepare(): { readonly options: OpenOptions } & Disposable;
 }
 

@@ -1,4 +1,4 @@
-/** Never run: the build fails unless each adapter fits its package in a CommonJS program, too. */
+/** A compile-time check that each adapter's types fit its package in CommonJS. This file is never run. */
 declare const fastifyLimit: typeof import('@fastify/rate-limit');
 declare const fastifySession: typeof import('@fastify/session');
 declare const cacheManager: typeof import('cache-manager');

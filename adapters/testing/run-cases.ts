@@ -1,4 +1,7 @@
-/** Defines the cases of all adapters for one place. `CASE=keyv` selects cases by a regular expression. */
+/**
+ * Defines the test cases of all adapters for one configuration. `CASE=keyv` selects cases by regular
+ * expression.
+ */
 import { install } from '@sinonjs/fake-timers';
 import type { Test } from 'uvu';
 import type { Tango } from '../../index.ts';

@@ -1,4 +1,4 @@
-/** The sessions of Express and Fastify, whose tests are not on npm. */
+/** Test cases for the Express and Fastify session stores. The packages' own tests are not on npm. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
@@ -222,7 +222,7 @@ export const sessionCases: Cases = {
   },
 };
 
-/** Resolves to the visits that the session has afterwards. */
+/** Performs the action and resolves to the session's visit count afterwards. */
 async function act(request: { readonly session?: Session }, action: Action): Promise<string> {
   const session = request.session!;
   if (action === 'count') session.visits = (session.visits ?? 0) + 1;
@@ -230,7 +230,10 @@ async function act(request: { readonly session?: Session }, action: Action): Pro
   return String(request.session?.visits ?? 0);
 }
 
-/** A browser whose requests go to two threads in turn, and which keeps even a cookie that has expired. */
+/**
+ * Checks a session's life cycle with a browser that alternates between two threads and still sends expired
+ * cookies.
+ */
 async function checkLife(
   { pass }: Setting,
   map: TangoMap,

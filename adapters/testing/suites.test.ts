@@ -1,4 +1,7 @@
-/** The suites that packages ship; with SUITES=1, after `npm ci --prefix adapters/testing/suites`. */
+/**
+ * Runs the packages' own test suites. Run it with SUITES=1, after `npm ci --prefix
+ * adapters/testing/suites`.
+ */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -30,7 +33,7 @@ for (const place of PLACES) {
   });
 
   ifAsked(`@fastify/rate-limit: ${place.name}`, async () => {
-    // That test wants a backoff which is reported but not enforced, as in the plugin's default store.
+    // This test expects a backoff that is reported but not enforced, as in the plugin's default store.
     const skip = '--test-skip-pattern=the peek reports the base window';
     const attempt = () => run(place, '--test-reporter=tap', skip, 'fastify-rate-limit.js');
     // Some tests have to make their requests within a real second, which a busy machine may not allow.

@@ -1,4 +1,4 @@
-/** When the writes of the adapters take effect: before the event loop turns, at close(), on the disk. */
+/** Tests when the adapters' writes take effect: within the event-loop tick, at close(), and on disk. */
 import assert from 'node:assert/strict';
 import { suite } from 'uvu';
 import { attach, open } from '../../index.ts';
@@ -19,7 +19,7 @@ for (const place of IS_LONG ? PLACES : ON_DISK) {
     await using other = await attach(tango.handle);
     const [sessions, seen] = [promised(await tango.map('sessions')), await other.map('sessions')];
     await sessions.get('a');
-    // After this much work in one turn, the library postpones plain changes to the next turn.
+    // After this much work in one tick, the library defers plain changes to the next tick.
     work(5);
     const calls = [sessions.set('a', sessionOf('ann'))];
     assert.equal(seen.has('a'), true);
@@ -50,7 +50,7 @@ for (const place of someOf(ON_DISK, 1)) {
     assert.deepEqual([...(await again.map('sessions')).keys()], ['new']);
   });
 
-  writes(`level: sync waits for the disk in a map that does not: ${place.name}`, async () => {
+  writes(`level: sync flushes a map with durability 'later': ${place.name}`, async () => {
     using prepared = place.prepare();
     await using tango = await open(prepared.options);
     const database = new TangoLevel(await tango.sortedMap('level', { durability: 'later' }));

@@ -1,4 +1,4 @@
-/** The requests of a thread, as they are read by its gateway: late, repeated, or when the thread has left. */
+/** Tests how the gateway handles append requests that arrive late, twice, or after their thread has left. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ActorContext } from '../../actors/actor.ts';
@@ -24,7 +24,7 @@ const ETCD = { endpoints: ['127.0.0.1:2379'], prefix: 'p' };
 
 const sender = suite('what threads ask their gateway to append');
 
-/** As it comes out of a mailbox. */
+/** Returns a copy of the message as it would come out of a mailbox. */
 function received(message: Message): Message {
   const words = new Int32Array(MESSAGE_WORDS_MAX);
   encodeMessage(message, words, 0);
@@ -39,7 +39,7 @@ interface Appended {
   readonly refuse: (error: Error) => void;
 }
 
-/** On the first thread that is free from `from` on. */
+/** Creates a client on the first free thread index at or above `from`. */
 function joined(
   memory: LogMemory,
   from: number,
@@ -58,7 +58,7 @@ function joined(
   });
 }
 
-/** A gateway, and a thread that asks it. Nothing is read or answered unless the test does it. */
+/** Creates a gateway and a client thread. The test delivers every request and reply explicitly. */
 function pair() {
   const { memory } = clientOfLog(0, { etcd: ETCD });
   const gateway = joined(memory, gatewayThread(memory.sizes));
@@ -116,7 +116,7 @@ function pair() {
     pass: (ms: number): void => {
       nowMs += ms;
     },
-    /** The thread has waited for so long that it asks again. */
+    /** Fires the client's timers, so that it retries its request. */
     waitLong: (): void => {
       for (let i = 0; i < 2; i++) for (const timer of timers.splice(0)) client.onTimer(timer);
     },
@@ -132,7 +132,7 @@ function pair() {
   };
 }
 
-sender('a repetition that is read after the answer was given appends nothing', () => {
+sender('a retry that is read after the reply was sent appends nothing', () => {
   const { append, appended, arrive, ends, read, requests, waitLong } = pair();
   append('once');
   waitLong();
@@ -146,7 +146,7 @@ sender('a repetition that is read after the answer was given appends nothing', (
   assert.equal([appended.length, ends], [1, [7]]);
 });
 
-sender('an entry has the number that its thread gave it, however many there were', () => {
+sender('an entry keeps its sequence number, even beyond 32 bits', () => {
   const { append, appended, arrive, client, ends, read, requests } = pair();
   const numbers = [2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 40];
   for (const [i, number] of numbers.entries()) {
@@ -162,7 +162,7 @@ sender('an entry has the number that its thread gave it, however many there were
   assert.equal(ends, [0, 1, 2, 3]);
 });
 
-sender('a thread learns why an append has failed, and that it may be in the log', async () => {
+sender('a failed append reports its cause, and that it may be in the log', async () => {
   const { append, appended, errors, read, requests } = pair();
   append('lost');
   read(requests[0]);
@@ -172,7 +172,7 @@ sender('a thread learns why an append has failed, and that it may be in the log'
   assert.equal([code, position, (cause as Error).message], ['ERR_TIMEOUT', 0, 'cut off']);
 });
 
-sender('an entry that has waited for an earlier one has no more time than that', () => {
+sender("time spent queued behind another entry counts towards an entry's timeout", () => {
   const { append, appended, arrive, errors, pass, read, requests, sender } = pair();
   append('first');
   read(requests[0]);

@@ -15,7 +15,7 @@ const USUAL = { ...SIZES, storageUnits: 2 };
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
 
-/** With which sizes a process opens the log under `prefix`, or the code of the error. */
+/** Joins the log under `prefix` and returns its effective sizes, or the error code. */
 async function sizesWith(prefix: string, given: OpenOptions = {}): Promise<object | string> {
   const etcd = { endpoints: cluster.endpoints, prefix };
   try {
@@ -44,7 +44,7 @@ if (ETCD_VERSION === undefined) {
   });
 }
 
-test('a new log keeps its sizes, also those that no option has named', async () => {
+test('a new log stores its sizes, including the defaults', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...USUAL, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
   assert.equal(meta, {
@@ -60,7 +60,7 @@ test('a new log keeps its sizes, also those that no option has named', async () 
   assert.is(await sizesWith('new', { backpointers: 4 }), 'ERR_INVALID_ARGUMENT');
 });
 
-test('a log that was begun without sizes has those that were usual then', async () => {
+test('a log created without stored sizes uses the original defaults', async () => {
   await admin.put('unsaid/meta', '{"format":1}');
   await admin.put('unsaid/log/base', '{"revision":0,"position":0,"batches":0}');
   assert.equal(await sizesWith('unsaid'), USUAL);
@@ -86,13 +86,13 @@ test('the old default is a limit when it is given for a new log', async () => {
   assert.equal(await sizesWith('chosen'), { ...USUAL, logBytes: OLD_DEFAULT });
 });
 
-test('of processes that raise the limit at once, the largest value wins', async () => {
+test('when processes raise the limit concurrently, the largest value wins', async () => {
   await sizesWith('race', { logBytes: 2 ** 20 });
   await Promise.all([22, 25, 21, 24, 23].map((bits) => sizesWith('race', { logBytes: 2 ** bits })));
   assert.equal(await sizesWith('race'), { ...USUAL, logBytes: 2 ** 25 });
 });
 
-test('the log has as much room in each process, whatever its number of replicas', async () => {
+test('the log has the same capacity in each process, whatever its replica count', async () => {
   assert.equal(await sizesWith('wide', { storageUnits: 4 }), { ...USUAL, storageUnits: 4 });
   assert.equal(await sizesWith('wide'), { ...USUAL, storageUnits: 4 });
   assert.equal(await sizesWith('wide', { replicas: 1 }), USUAL);

@@ -36,7 +36,7 @@ placing(
       }
       run(placer.place(position, entryOf(position)));
       assert.is(client.tail(), position + 1);
-      // What is there already stays.
+      // Placing the same entry again changes nothing.
       run(placer.place(position, entryOf(position)));
     }
     for (let position = 0; position < 30; position++) {

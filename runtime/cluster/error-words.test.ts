@@ -20,7 +20,7 @@ errorWords('arrive with their code, position and cause', () => {
   assert.not('cause' in sent(new TangoError('ERR_CLUSTER', 'refused')));
 });
 
-errorWords('are cut if they are too long, whatever they are written in', () => {
+errorWords('are truncated if they are too long, in any script', () => {
   for (const letter of ['x', 'ж', '\u0001', '😀']) {
     const long = letter.repeat(3000);
     const error = sent(new TangoError('ERR_CLUSTER', long, { cause: new Error(long) }));

@@ -9,7 +9,7 @@ import { isInLog, LogFollower } from './log-follower.ts';
 
 const logFollower = suite('following the cluster');
 
-logFollower('a successor trims what others have trimmed, if this process still has it', () => {
+logFollower('a new gateway trims local entries that other processes have trimmed', () => {
   const client = clientOfLog(10);
   const follower = new LogFollower(client, () => {});
   const run = (procedure: Procedure<unknown>): unknown => {
@@ -29,14 +29,14 @@ logFollower('a successor trims what others have trimmed, if this process still h
   assert.is(client.memory.sequencer.trimMark(), 6);
 });
 
-/** One batch of more than may wait. */
+/** Returns a batch that exceeds the follower's queue limit. */
 function batch(): Uint8Array {
   const payload = new Uint8Array(60_000);
   const entry = { kind: EntryKind.APPLICATION, writer: 70_000, sequence: 1, streams: [], payload };
   return encodeEntries(Array.from({ length: 300 }, () => entry));
 }
 
-/** Whether more may come: before what has arrived is put into the log, and then. */
+/** Returns whether the follower was ready before the batch was played, and whether the whole batch fitted. */
 async function readiness(freePositions: number): Promise<boolean[]> {
   const client = clientOfLog(0);
   const position = client.space.positionsMax - freePositions;
@@ -54,15 +54,15 @@ async function readiness(freePositions: number): Promise<boolean[]> {
   return [before, client.tail() === position + 300];
 }
 
-logFollower('takes more once there is little that is not in the log yet', async () => {
+logFollower('accepts more batches once its backlog is small', async () => {
   assert.equal(await readiness(1000), [false, true]);
 });
 
-logFollower('takes more if the log is full: a trim may come with it', async () => {
+logFollower('accepts more batches if the log is full, because they may bring a trim', async () => {
   assert.equal(await readiness(10), [false, false]);
 });
 
-logFollower('tells the log that this process has from another one', () => {
+logFollower("distinguishes this process's log from a different log", () => {
   const client = clientOfLog(0);
   const follower = new LogFollower(client, () => {});
   const entries = (...texts: string[]): Uint8Array =>

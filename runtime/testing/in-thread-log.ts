@@ -1,9 +1,11 @@
 /**
- * For tests: a log that has no threads of its own. `open()` starts two of them, which takes more processor
- * time than most tests need. Here the thread that has opened the log turns its actors now and then, in
- * between the test's own work; everything else is as it is in `open()`, and threads can attach. But actors
- * without a thread cannot be killed or stalled, and do nothing while the test blocks: over the mailbox link
- * no actor would answer it, and in a small log none makes room. Tests of these things call `open()`.
+ * A test log that has no threads of its own. `open()` starts two threads, which costs more CPU time than
+ * most tests need. Here the opening thread runs the actors from a timer. Everything else works as in
+ * `open()`, and other threads can attach.
+ *
+ * These actors cannot be killed or stalled, and they do not run while the test blocks: blocking requests
+ * over the mailbox link get no reply, and a small log frees no memory. Tests of such behaviour call
+ * `open()`.
  */
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor, clientThreadOf, sequencerActor } from '../../actors/actor-ids.ts';
@@ -41,10 +43,10 @@ import type { TangoParts } from '../tango-handle.ts';
 
 const TURN_MS = 2;
 
-/** For cases that are the same over each link: the short run has them over one. */
+/** The link kinds for tests that behave the same on each link. The short run uses only one. */
 export const LINKS: readonly LinkKind[] = someOf(['direct', 'mailbox'], 1);
 
-/** Without threads of its own, except in the long run and over the mailbox link. */
+/** Opens a log without threads of its own, except in the long run or with the mailbox link. */
 export function openLight<T extends Tango>(
   Type: new (parts: TangoParts) => T,
   options: OpenOptions,
@@ -53,7 +55,10 @@ export function openLight<T extends Tango>(
   return isLight ? openInThread(Type, options) : openAs(Type, options);
 }
 
-/** `cluster`: whose log this one follows. */
+/**
+ * Opens a log whose actors run on the calling thread. If `cluster` is given, the log follows that cluster
+ * log.
+ */
 export async function openInThread<T extends Tango>(
   Type: new (parts: TangoParts) => T,
   options: OpenOptions,
@@ -73,7 +78,7 @@ export async function openInThread<T extends Tango>(
   if (cluster === undefined) memory.sequencer.setBuilt(1);
   else memory.threads.numberFrom(firstIncarnation(cluster.process));
   settle(memory.homes, placeActors(hostingThreads(checked), storageUnits));
-  // A cluster in memory has a deadline of its own.
+  // An in-memory cluster enforces its own deadline.
   const times = { ...DEFAULT_TIMES, holeFillMs, sessionTimeoutMs, clusterMs: 60_000 };
   const watch = newAddress();
   const actors = turnActors(memory, times);
@@ -119,12 +124,12 @@ export async function openInThread<T extends Tango>(
   });
 }
 
-/** Starts what lives on the actor threads of other logs. */
+/** Starts the actors that would normally run on actor threads, and a timer that drives them. */
 function turnActors(memory: LogMemory, times: ClientTimes) {
   let gateway: Gateway | undefined;
   const hosts = Array.from({ length: memory.sizes.actorThreads }, (_, thread) => {
     memory.threads.claim(thread, thread + 1);
-    // So it seems to the others in between its turns.
+    // Between timer ticks, the thread appears to other threads as asleep.
     memory.threads.prepareToSleep(thread);
     const flight = new Flight(memory.threads, thread);
     const client = { memory, flight, thread, times, repair };
@@ -138,7 +143,8 @@ function turnActors(memory: LogMemory, times: ClientTimes) {
   const timer = setInterval(() => {
     for (const [thread, host] of hosts.entries()) {
       memory.threads.beat(thread);
-      // As long as there is anything to do; timers are looked at only now and then.
+      // Run until there is no work left. Several idle rounds are needed, because not every round checks
+      // timers.
       for (let rest = 0; rest < 16; rest++) if (host.turn()) rest = 0;
     }
   }, TURN_MS).unref();

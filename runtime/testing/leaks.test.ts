@@ -1,6 +1,6 @@
 /**
- * Opening, attaching and closing again and again leaves nothing behind: no thread, descriptor,
- * handle, or memory. `CYCLES=` opens and closes, and attaches, as often as that.
+ * Repeatedly opening, attaching and closing leaks no threads, descriptors, handles or memory. `CYCLES=n`
+ * sets the number of cycles.
  */
 import { readdirSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
@@ -16,14 +16,14 @@ import { AttachedWorker } from './attached-worker.ts';
 const OPEN_CYCLES = amount('CYCLES', { short: 6, long: 60 });
 const ATTACH_CYCLES = amount('CYCLES', { short: 12, long: 150 });
 const FAILED_OPENS = IS_LONG ? 30 : 4;
-/** Caches, pools and compiled code have settled after this part of the cycles. */
+/** The fraction of the cycles that warms up caches, pools and compiled code. */
 const SETTLED = 1 / 3;
-/** A further batch is this part of the first. */
+/** The size of each additional batch, as a fraction of the first. */
 const FURTHER = 1 / 3;
 const DEADLINE_MS = 100_000;
 const BATCHES_MAX = 3;
 const MIB = 1024 * 1024;
-/** No thread fills a hole here: a thread may wait for a core between its token and its write. */
+/** Long enough that no hole is filled, even if a thread is descheduled between its token and its write. */
 const HOLE_FILL_MS = 5000;
 const SMALL: OpenOptions = {
   logBytes: 64 * 1024,
@@ -37,7 +37,7 @@ const leaks = suite('leaks');
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
-// While a flag is changed, each new thread compiles Node's own modules again.
+// Reset the flag, because otherwise each new thread recompiles Node's own modules.
 setFlagsFromString('--no-expose-gc');
 
 interface Footprint {
@@ -49,7 +49,7 @@ interface Footprint {
 }
 
 async function footprint(): Promise<Footprint> {
-  // Finalizers of what was collected run between turns.
+  // Finalizers of collected objects run between event-loop ticks.
   for (let i = 0; i < 3; i++) {
     collect();
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -64,7 +64,7 @@ async function footprint(): Promise<Footprint> {
   };
 }
 
-/** Entries of a folder of /proc; 0 where there is none. */
+/** Counts the entries of a folder in /proc. Returns 0 if the folder does not exist. */
 function count(folder: string): number {
   try {
     return readdirSync(folder).length;
@@ -73,22 +73,29 @@ function count(folder: string): number {
   }
 }
 
-/** `perCycle`: bytes of heap that a cycle may leave, far below those of anything it makes. */
+/**
+ * Checks that the footprint has not grown.
+ *
+ * @param perCycle The heap growth allowed per cycle, in bytes. It is far less than a cycle allocates.
+ */
 function checkSame(before: Footprint, after: Footprint, cycles: number, perCycle: number): void {
   const text = `${JSON.stringify(before)} then ${JSON.stringify(after)}, ${cycles} cycles`;
-  // A thread of the pool, or the descriptor of a stream, may come late; not one a cycle.
+  // A pool thread or a stream's descriptor may appear late, so allow a small constant increase.
   assert.ok(after.threads <= before.threads + 4, `threads: ${text}`);
   assert.ok(after.descriptors <= before.descriptors + 4, `descriptors: ${text}`);
   assert.ok(after.resources <= before.resources, `resources: ${text}`);
   assert.ok(after.heap - before.heap < MIB + cycles * perCycle, `heap: ${text}`);
 }
 
-/** Memory that is mapped and touched: generous, but no log and no thread a cycle. */
+/**
+ * Returns true if the resident size grew too much. The limit is generous, but catches a leaked log or
+ * thread per cycle.
+ */
 function residentGrew(before: Footprint, after: Footprint, cycles: number): boolean {
   return after.rss - before.rss >= 48 * MIB + cycles * 40_000;
 }
 
-/** Everything, the resident size too, with no further batch. */
+/** Checks the whole footprint, including the resident size, without running more batches. */
 function checkAtOnce(before: Footprint, after: Footprint, cycles: number, perCycle: number): void {
   checkSame(before, after, cycles, perCycle);
   assert.not(
@@ -98,8 +105,8 @@ function checkAtOnce(before: Footprint, after: Footprint, cycles: number, perCyc
 }
 
 /**
- * Runs `cycles` cycles and checks what they left. Only the resident size gets further batches: it
- * goes up in steps of the allocator's own, while what leaks leaks every time.
+ * Runs `all` cycles and checks the footprint. If only the resident size grew, runs more batches: the
+ * allocator grows it in occasional steps, whereas a leak shows in every batch.
  */
 async function checkCycles(
   run: (cycles: number) => Promise<unknown>,
@@ -120,7 +127,7 @@ async function checkCycles(
   }
 }
 
-leaks(`${OPEN_CYCLES} logs opened and closed leave nothing`, async () => {
+leaks(`opening and closing ${OPEN_CYCLES} logs leaks nothing`, async () => {
   const cycle = async (i: number): Promise<void> => {
     const tango = await open(SMALL);
     assert.is(await tango.log.append(new Uint8Array(8), { streams: [i] }), 0);
@@ -135,7 +142,7 @@ leaks(`${OPEN_CYCLES} logs opened and closed leave nothing`, async () => {
   await checkCycles(batch, OPEN_CYCLES - settled, 4000);
 });
 
-inLongRun(leaks)(`${ATTACH_CYCLES} attachments of one worker leave nothing`, async () => {
+inLongRun(leaks)(`${ATTACH_CYCLES} attachments of one worker leak nothing`, async () => {
   const tango = await open({ ...SMALL, logBytes: 4 * MIB });
   const worker = await AttachedWorker.start(tango.handle);
   try {
@@ -155,7 +162,7 @@ inLongRun(leaks)(`${ATTACH_CYCLES} attachments of one worker leave nothing`, asy
   }
 });
 
-inLongRun(leaks)('failed opens leave nothing', async () => {
+inLongRun(leaks)('failed opens leak nothing', async () => {
   const fail = async (): Promise<void> => {
     const controller = new AbortController();
     const opening = open({ ...SMALL, signal: controller.signal });
@@ -173,7 +180,7 @@ inLongRun(leaks)('failed opens leave nothing', async () => {
   checkAtOnce(before, await footprint(), FAILED_OPENS, 20_000);
 });
 
-inLongRun(leaks)('thousands of operations of every kind keep nothing', async () => {
+inLongRun(leaks)('thousands of operations of every kind leak nothing', async () => {
   const tango = await open({ ...SMALL, logBytes: MIB });
   const { log } = tango;
   const signal = new AbortController().signal;

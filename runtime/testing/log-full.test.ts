@@ -30,19 +30,19 @@ async function openLog(options: OpenOptions): Promise<Tango> {
   return tango;
 }
 
-/** A payload that tells its number and its length. */
+/** Returns a payload of `length` bytes that encodes `number`. */
 function payloadOf(number: number, length: number): Uint8Array {
   const payload = new Uint8Array(length).fill(number % 251);
   if (length >= 4) new DataView(payload.buffer).setUint32(0, number);
   return payload;
 }
 
-/** Positions acknowledged, with the number of the payload. */
+/** Maps each acknowledged position to its payload's number. */
 type Written = ReadonlyMap<Position, number>;
 
 const BATCH = 64;
 
-/** Appends in batches until nothing of a batch has room, or `most` entries are written. */
+/** Appends in batches until a whole batch fails with ERR_LOG_FULL, or `most` entries are written. */
 async function fillUp(log: SharedLog, length: number, most = 100_000): Promise<Written> {
   const written = new Map<Position, number>();
   let number = 0;
@@ -75,7 +75,7 @@ function hasRoomSync(log: SharedLog, payload: Uint8Array): boolean {
   }
 }
 
-/** Everything below the tail is trimmed and `length` bytes have room again, soon. */
+/** Trims everything below the tail, and waits until an append of `length` bytes succeeds. */
 async function emptied(tango: Tango, length: number, what: string): Promise<void> {
   const tail = await tango.log.tail();
   await tango.log.trimPrefix(tail);
@@ -99,7 +99,7 @@ logFull.after.each(async () => {
 
 interface Shape {
   readonly options: OpenOptions;
-  /** Bytes of the entries; the last is entryBytesMax. */
+  /** The payload sizes to test, in bytes. The last is entryBytesMax. */
   readonly lengths: readonly number[];
 }
 
@@ -128,7 +128,7 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
       const { log } = tango;
       const written = await fillUp(log, length);
       assert.ok(written.size > 0, `${length} bytes fit`);
-      // What is acknowledged is there, and another attempt changes nothing.
+      // Acknowledged entries are readable, and further appends change nothing.
       checkReadable(log, written, length);
       assert.is((await fillUp(log, length)).size, 0, 'full stays full');
       checkReadable(log, written, length);
@@ -146,7 +146,7 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
     }
   });
 
-  logFull(`goes round for ${LAPS} laps: ${shape}`, async () => {
+  logFull(`reuses its memory for ${LAPS} laps: ${shape}`, async () => {
     const tango = await openLog(options);
     const { log } = tango;
     let appended = 0;
@@ -164,10 +164,10 @@ for (const { options, lengths } of someOf(SHAPES, 2)) {
   });
 }
 
-logFull('passes its slots many times over', async () => {
+logFull('wraps around its slots many times', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 64 });
   const { log } = tango;
-  // 64 KiB have 1,024 slots.
+  // A 64 KiB log has 1,024 slots.
   let laps = 0;
   for (; (await log.tail()) < 120 * CYCLES; laps++) {
     checkReadable(log, await fillUp(log, 40), 40);
@@ -176,7 +176,7 @@ logFull('passes its slots many times over', async () => {
   assert.ok(laps >= CYCLES / 10, `${laps} laps`);
 });
 
-logFull(`goes through ${CYCLES} full and trim cycles`, async () => {
+logFull(`survives ${CYCLES} cycles of filling and trimming`, async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 7000 });
   let last = -1;
   for (let cycle = 0; cycle < CYCLES; cycle++) {
@@ -194,7 +194,7 @@ logFull('frees the memory of positions trimmed one by one', async () => {
   for (let round = 0; round < 3; round++) {
     const positions = [...(await fillUp(log, 900)).keys()].toSorted((a, b) => a - b);
     const from = positions[0];
-    // Backwards: only the last one makes the run contiguous.
+    // Trim backwards, so that only the last trim creates a trimmed prefix.
     for (const position of positions.toReversed()) await log.trim(position);
     for (let at = 0; at < from; at++) assert.is(log.readSync(at).kind, 'trimmed');
     await until('an append', () => hasRoom(log, 900));
@@ -204,7 +204,7 @@ logFull('frees the memory of positions trimmed one by one', async () => {
   }
 });
 
-logFull('frees nothing for trims with a gap before them', async () => {
+logFull('frees nothing while an untrimmed position precedes the trimmed ones', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 1000 });
   const { log } = tango;
   const written = await fillUp(log, 900);
@@ -216,7 +216,7 @@ logFull('frees nothing for trims with a gap before them', async () => {
   await until('an append', () => hasRoom(log, 900));
 });
 
-inLongRun(logFull)('is filled by two threads at once, again and again', async () => {
+inLongRun(logFull)('can be filled repeatedly by two threads at once', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 1000, holeFillMs: 20 });
   const { log } = tango;
   const worker = await AttachedWorker.start(tango.handle);
@@ -234,8 +234,8 @@ inLongRun(logFull)('is filled by two threads at once, again and again', async ()
   }
 });
 
-logFull('direct: a trim makes room although its thread never turns again', async () => {
-  // The hole filler would tell the units in an hour.
+logFull('direct: a trim frees memory even if its thread never yields', async () => {
+  // The hole filler would only notify the units after an hour.
   const tango = await open({ logBytes: MIB, link: 'direct', holeFillMs: 3_600_000 });
   opened.push(tango);
   const { log } = tango;
@@ -250,7 +250,7 @@ logFull('direct: a trim makes room although its thread never turns again', async
   }
 });
 
-inLongRun(logFull)('is filled by more threads than it has chunks', async () => {
+inLongRun(logFull)('can be filled by more threads than it has chunks', async () => {
   const tango = await openLog({ logBytes: 64 * KIB, entryBytesMax: 7000, holeFillMs: 20 });
   const { log } = tango;
   const others = await Promise.all([0, 1].map(() => AttachedWorker.start(tango.handle)));
@@ -259,21 +259,21 @@ inLongRun(logFull)('is filled by more threads than it has chunks', async () => {
     const loads = others.map((one) => one.call('loadSync', 3000));
     await fillUp(log, 3000);
     for (const { code } of await Promise.all(loads)) assert.is(code, 'ERR_LOG_FULL');
-    // The first thread that comes after a trim gets room, whichever filled the log.
+    // After a trim, any thread can append, regardless of which threads filled the log.
     await emptied(tango, 3000, `round ${round}`);
   }
 });
 
-inLongRun(logFull)('gets the memory of terminated threads back, whatever they held', async () => {
+inLongRun(logFull)('reclaims all memory held by terminated threads', async () => {
   const tango = await openLog({ logBytes: 96 * KIB, entryBytesMax: 7000, holeFillMs: 20 });
   const text = 'x'.repeat(6000);
   for (let round = 0; round < VICTIMS; round++) {
     const others = await Promise.all([0, 1].map(() => AttachedWorker.start(tango.handle)));
     workers.push(...others);
-    // Each fills a chunk of its own, and dies with it.
+    // Each thread fills its own chunk and is terminated while it holds the chunk.
     for (const other of others) await other.call('append', 2, text);
     for (const other of others) await other.terminate();
-    await until('their indexes come back', () => tango.stats().attached === 1);
+    await until('their thread indexes are released', () => tango.stats().attached === 1);
     await emptied(tango, 7000, `round ${round}`);
   }
 });

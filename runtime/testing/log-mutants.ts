@@ -1,15 +1,20 @@
 /**
- * Rules of appends, reads, streams and trims that mutants.test.ts breaks, and which test has to see it.
+ * Mutants of appends, reads, streams and trims, each with the test that must catch it (see
+ * mutants.test.ts).
  *
- * Not here, since no seed can see them: a rebuilt unit that joins at the head (its copy is whole by
- * then, so every order of the chain is right); a token of an old epoch written in the new one (a new
- * sequencer serves only after every position below it was decided, so the write meets junk); a lock
- * that is broken before its owner has died, and a read that does not look at the projection again
- * (no thread stalls within a lock or a read here; the explorers see to that).
+ * These mutations are omitted, because no seed can detect them:
+ * - A rebuilt unit joins at the head. Its copy is complete by then, so any chain order is correct.
+ * - A token from an old epoch is written in the new epoch. A new sequencer serves only after every lower
+ *   position is decided, so the write finds junk.
+ * - A lock is broken before its owner has died, or a read does not recheck the projection. Simulated
+ *   threads never stall inside a lock or a read; the explorers cover these cases.
  */
 import type { SeenBy, SeenMutation } from './simulation/mutant-copy.ts';
 
-/** `first` is a seed that sees it. A change of the log may shift the seeds: then those after it are tried. */
+/**
+ * Runs the simulation from seed `first`, which catches the mutant. Code changes can alter what a seed does,
+ * so later seeds are tried too.
+ */
 export function seedsFrom(first: number): SeenBy {
   const env = { FIRST_SEED: `${first}`, SEEDS: '6000' };
   return ['runtime/testing/simulation/simulation', /seed \d+ fails.*/, env];
@@ -31,7 +36,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: paper('corfu-paper'),
   },
   {
-    what: 'a unit serves the epoch after its sealed one only',
+    what: 'a unit serves only the epoch right after its sealed epoch',
     file: 'actors/unit-steps',
     edits: [['request.epoch <= sealed', 'request.epoch !== sealed + 1']],
     seenBy: paper('corfu-paper'),
@@ -44,7 +49,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     andBy: seedsFrom(345),
   },
   {
-    what: 'a filler begins at the tail',
+    what: 'a filler starts at the tail of the chain',
     file: 'runtime/log/chain',
     edits: [
       [
@@ -56,7 +61,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     andBy: explored('2A 1F', /replicas disagree/),
   },
   {
-    what: 'a filler that has lost the head goes on with junk',
+    what: 'a filler that loses the race for the head still writes junk',
     file: 'runtime/log/chain',
     edits: [
       [
@@ -85,7 +90,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: paper('corfu-paper'),
   },
   {
-    what: 'an append that is sealed out below the head takes another position',
+    what: 'an append that meets a seal below the head moves to another position',
     file: 'runtime/log/append-procedure',
     edits: [['if (atHead && !uncertain)', 'if (true)']],
     seenBy: paper('corfu-paper'),
@@ -98,19 +103,19 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     andBy: explored('2A 1R', /was read as/),
   },
   {
-    what: 'a projection that was replaced says that a position is lost',
+    what: 'an outdated projection can report a position as lost',
     file: 'runtime/log/look',
     edits: [['(client.map === map && client.isCurrent)', 'true']],
     seenBy: paper('streams-paper'),
   },
   {
-    what: 'a read beyond the tail fills',
+    what: 'a read beyond the tail fills the position',
     file: 'runtime/log/read',
     edits: [['if (position >= client.tail())', 'if (false)']],
     seenBy: seedsFrom(48),
   },
   {
-    what: 'what one chain has trimmed counts as the prefix of the log',
+    what: "one chain's trimmed prefix counts as the log's trimmed prefix",
     file: 'runtime/log/read',
     edits: [['.every(({ unit, address }) =>', '.some(({ unit, address }) =>']],
     seenBy: paper('streams-paper'),
@@ -122,13 +127,13 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(9),
   },
   {
-    what: 'a writer appends again when the answer of the head is lost',
+    what: "a writer appends again when the head's reply is lost",
     file: 'runtime/log/append-procedure',
     edits: [['uncertain ||= atHead;', "if (atHead) return 'lost';"]],
     seenBy: seedsFrom(57),
   },
   {
-    what: 'equal length and sequence count as equal identity',
+    what: 'entries of different writers count as identical if length and sequence match',
     file: 'runtime/log/append-procedure',
     edits: [['reader.writerThread === header.writerThread', 'true']],
     seenBy: paper('corfu-paper'),
@@ -145,7 +150,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(38),
   },
   {
-    what: 'a late reply answers the next request',
+    what: 'a late reply is accepted for the next request',
     file: 'runtime/log/request-table',
     edits: [['if (operation !== (slot | (this.#generations[slot] << SLOT_BITS)))', 'if (false)']],
     seenBy: seedsFrom(1),
@@ -173,7 +178,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(7),
   },
   {
-    what: 'a pointer too far for 16 bits counts as none',
+    what: 'a backpointer too distant for 16 bits counts as absent',
     file: 'shared-memory/stream-header',
     edits: [
       ['if (distance === NONE)', 'if (distance === NONE || (i > 0 && distance === UNKNOWN))'],
@@ -189,7 +194,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(10),
   },
   {
-    what: 'a chunk is freed although entries in it are above the trim',
+    what: 'a chunk is freed although it holds entries above the trim mark',
     file: 'shared-memory/chunk-table',
     edits: [
       [
@@ -201,7 +206,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(9),
   },
   {
-    what: 'what is trimmed is not reclaimed',
+    what: 'trimmed memory is not reclaimed',
     file: 'shared-memory/chunk-table',
     edits: [
       ['if (state !== ChunkState.PARTIAL || this.usedLimit(chunk) > watermark)', 'if (true)'],
@@ -209,7 +214,7 @@ export const LOG_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(2),
   },
   {
-    what: 'an append does not tell up to which address its chunk is in use',
+    what: 'an append does not record the highest address that uses its chunk',
     file: 'runtime/log/append-operation',
     edits: [['.willPublish(', '.chunkOfNothing?.(', 'everywhere']],
     seenBy: seedsFrom(1),

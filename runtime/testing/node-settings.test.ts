@@ -1,4 +1,4 @@
-/** What Node was started with, and what that means for the log's own threads. */
+/** How Node's options and working directory affect the log's own threads. */
 import { execFile } from 'node:child_process';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,13 +9,13 @@ import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 const DEADLINE_MS = 60_000;
 const INDEX_URL = new URL(`../../index${extname(import.meta.url)}`, import.meta.url).href;
 
-/** Fails in every thread but the main one. */
+/** A preload module that throws in every thread except the main thread. */
 const PRELOAD = `data:text/javascript,${encodeURIComponent(
   `import { isMainThread } from 'node:worker_threads';
 if (!isMainThread) throw new Error('this is a thread of the application');`,
 )}`;
 
-/** What a program prints that opens a log, with threads that have to serve it. */
+/** Runs a program that opens a log and appends through its actor threads. Returns the program's output. */
 async function opened(args: string[], nodeOptions = '', first = ''): Promise<string> {
   const program = `${first}
 import(${JSON.stringify(INDEX_URL)})
@@ -31,20 +31,17 @@ import(${JSON.stringify(INDEX_URL)})
 
 const settings = suite('settings of Node');
 
-inLongRun(settings)(
-  'the preloads of an application are not run in the threads of the log',
-  async () => {
-    // Beside them, options that a thread takes, and such as only a process takes.
-    const beside = ['--no-warnings', '--expose-gc', '--title=x'];
-    const runs = [
-      opened(['--import', PRELOAD, ...beside, `--import=${PRELOAD}`]),
-      opened(beside, `--max-old-space-size=500 --import "${PRELOAD}" --no-deprecation`),
-    ];
-    assert.equal(await Promise.all(runs), ['works', 'works']);
-  },
-);
+inLongRun(settings)("the application's preloads do not run in the log's threads", async () => {
+  // Mix in options that workers accept and options that only a process accepts.
+  const beside = ['--no-warnings', '--expose-gc', '--title=x'];
+  const runs = [
+    opened(['--import', PRELOAD, ...beside, `--import=${PRELOAD}`]),
+    opened(beside, `--max-old-space-size=500 --import "${PRELOAD}" --no-deprecation`),
+  ];
+  assert.equal(await Promise.all(runs), ['works', 'works']);
+});
 
-settings('where Node starts no threads, open() says why', async () => {
+settings('open() explains the failure when Node forbids threads', async () => {
   const { allowedNodeEnvironmentFlags: known } = process;
   const flag = known.has('--permission') ? '--permission' : '--experimental-permission';
   const denied = await opened(['--no-warnings', flag, '--allow-fs-read=*']);
@@ -62,7 +59,7 @@ settings('a log opens after the working directory was deleted or replaced', asyn
   assert.equal(results, ['works', 'works']);
 });
 
-settings('its threads start, and start again, if that happens right after open()', async () => {
+settings('threads start and restart if the directory is deleted after open()', async () => {
   const program = `${ENTER_DIRECTORY}
 import(${JSON.stringify(INDEX_URL)}).then(async ({ open }) => {
   const tango = await open({ logBytes: 2 ** 26 });

@@ -1,6 +1,6 @@
 /**
- * Reconfiguration of a log on real threads: the rules that are about threads, closing in the middle of
- * a reconfiguration, and what may be asked for.
+ * Reconfiguration on real threads: thread failures, closing during a reconfiguration, and argument
+ * validation.
  */
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
@@ -20,7 +20,7 @@ import { LINKS, openLight } from './in-thread-log.ts';
 
 const DEADLINE_MS = 20_000;
 const CLOSE_MS_MAX = 5000;
-/** Longer than a quiet machine takes to reconfigure. */
+/** Longer than a reconfiguration takes on an idle machine. */
 const LOCKED_MS = 100;
 const MIB = 1024 * 1024;
 const SMALL: OpenOptions = { logBytes: 4 * MIB, entryBytesMax: 256, attachMax: 4, holeFillMs: 20 };
@@ -67,7 +67,7 @@ async function played({ log }: Tango, stream: number): Promise<Position[]> {
   }
 }
 
-/** Appends with some under way until it is ended. */
+/** Keeps several appends in flight until end() is called. */
 class Load {
   readonly done = new Map<Position, string>();
   readonly red: Position[] = [];
@@ -86,7 +86,7 @@ class Load {
       assert.not(this.done.has(position), `position ${position} was acknowledged twice`);
       this.done.set(position, text);
       if (isRed) this.red.push(position);
-      // On the direct link nothing else would have its turn.
+      // Yield to the event loop, which appends over the direct link would otherwise starve.
       if (i % 4 === 0) await turn();
     }
   }
@@ -104,37 +104,34 @@ class Load {
 
 for (const link of LINKS) {
   // protocol.md#token
-  inLongRun(reconfiguration)(
-    `the sequencer is killed under load, again and again: ${link}`,
-    async () => {
-      const tango = await open({ ...SMALL, link, actorThreads: 3 });
-      opened.push(tango);
-      const worker = await AttachedWorker.start(tango.handle);
-      await worker.call('startLoad', 20);
-      const load = new Load(tango);
-      for (let i = 0; i < (IS_LONG ? 3 : 1); i++) {
-        const { epoch } = tango.log.projection();
-        await load.grownBy(100);
-        await within(DEADLINE_MS, 'the kill', tango.kill('sequencer'));
-        await until('a new sequencer', () => tango.log.projection().epoch > epoch);
-      }
+  inLongRun(reconfiguration)(`survives repeated sequencer kills under load: ${link}`, async () => {
+    const tango = await open({ ...SMALL, link, actorThreads: 3 });
+    opened.push(tango);
+    const worker = await AttachedWorker.start(tango.handle);
+    await worker.call('startLoad', 20);
+    const load = new Load(tango);
+    for (let i = 0; i < (IS_LONG ? 3 : 1); i++) {
+      const { epoch } = tango.log.projection();
       await load.grownBy(100);
-      await load.end();
-      const others = worker.call('loadEnd');
-      await worker.terminate();
-      await failedOrNot(others);
-      const tail = tango.log.tailSync();
-      for (const [position, text] of load.done) assert.is(await textAt(tango, position), text);
-      for (let position = 0; position < tail; position++) {
-        assert.ok(['data', 'junk'].includes((await tango.log.read(position)).kind));
-      }
-      const red = load.red.sort((a, b) => a - b);
-      assert.equal(await played(tango, RED), red);
-    },
-  );
+      await within(DEADLINE_MS, 'the kill', tango.kill('sequencer'));
+      await until('a new sequencer', () => tango.log.projection().epoch > epoch);
+    }
+    await load.grownBy(100);
+    await load.end();
+    const others = worker.call('loadEnd');
+    await worker.terminate();
+    await failedOrNot(others);
+    const tail = tango.log.tailSync();
+    for (const [position, text] of load.done) assert.is(await textAt(tango, position), text);
+    for (let position = 0; position < tail; position++) {
+      assert.ok(['data', 'junk'].includes((await tango.log.read(position)).kind));
+    }
+    const red = load.red.sort((a, b) => a - b);
+    assert.equal(await played(tango, RED), red);
+  });
 
   // protocol.md#token
-  reconfiguration(`without a sequencer, and back to one: ${link}`, async () => {
+  reconfiguration(`removes the sequencer and adds one again: ${link}`, async () => {
     const tango = await opening({ link, actorThreads: 2 });
     const other = await AttachedWorker.start(tango.handle);
     const first = await tango.log.append(bytes('red'), { streams: [RED] });
@@ -172,9 +169,9 @@ for (const link of LINKS) {
     await other.terminate();
   });
 
-  // protocol.md#tail: the fast tail of a sequencer that is gone is stale
+  // protocol.md#tail: the fast tail is stale once the sequencer is removed
   reconfiguration(
-    `a client that has slept knows the tail of a log without a sequencer: ${link}`,
+    `an idle client finds the tail of a log without a sequencer: ${link}`,
     async () => {
       const tango = await opening({ link });
       const sleeper = await attach(tango.handle);
@@ -193,7 +190,7 @@ for (const link of LINKS) {
   );
 
   // protocol.md#no-sequencer
-  reconfiguration(`the sequencer stays while a thread has its lock: ${link}`, async () => {
+  reconfiguration(`the sequencer is not removed while its lock is held: ${link}`, async () => {
     const tango = await opening({ link });
     const position = await tango.log.append(bytes('mine'));
     const entry = await tango.log.read(position);
@@ -240,7 +237,7 @@ for (const link of LINKS) {
     for (const [position, text] of load.done) assert.is(await textAt(tango, position), text);
   });
 
-  reconfiguration(`more units are lost than a chain tolerates: ${link}`, async () => {
+  reconfiguration(`reports lost positions when a whole chain is lost: ${link}`, async () => {
     const tango = await opening({ link, actorThreads: 3, spareUnits: 2 });
     const memory = new LogMemory(tango.handle.buffers);
     const last = await appendAll(tango, 50);
@@ -254,12 +251,12 @@ for (const link of LINKS) {
     }
     const position = await within(DEADLINE_MS, 'an append', tango.log.append(bytes('after')));
     assert.is(await textAt(tango, position), 'after');
-    // What is lost is no trimmed prefix: no reader begins behind it without being told.
+    // Lost positions are not a trimmed prefix, so a reader must not skip them silently.
     const all = (async () => {
       for await (const _ of tango.log.entries()) assert.unreachable('nothing comes before it');
     })();
     assert.is((await failed(all)).code, 'ERR_CORRUPT');
-    // No unit is left to take over: appends end all the same.
+    // Appends still complete when no unused spare is left.
     const { chain } = tango.log.projection().ranges.at(-1)?.extents[0] ?? { chain: [] };
     assert.is(chain.length, 2);
     for (const unit of chain) memory.unit(unit).markLost();
@@ -291,7 +288,7 @@ for (const link of LINKS) {
   }
 }
 
-/** Begins what changes the log; the test does not wait for its end. */
+/** Starts a change of the log. The test does not wait for it to finish. */
 function begin(
   tango: Tango,
   what: 'a sequencer failover' | 'a rebuild' | 'growth',
@@ -311,12 +308,12 @@ async function appendAll({ log }: Tango, count: number): Promise<Position> {
   return last;
 }
 
-/** Either end will do. */
+/** Waits for a promise to settle and ignores the outcome. */
 async function failedOrNot(promise: Promise<unknown>): Promise<void> {
   await promise.catch((error: unknown) => error);
 }
 
-/** Threads of the process once a log is closed and they have gone. */
+/** Closes the log, waits for its threads to exit, and returns the process's thread count. */
 async function threadsAfterClose(tango: Tango): Promise<number> {
   await within(CLOSE_MS_MAX, 'the close', tango.close());
   await delay(50);
@@ -337,7 +334,7 @@ const REFUSED: readonly [name: string, change: unknown, text: RegExp][] = [
   ['too many units', { add: 1000 }, /add/],
 ];
 
-reconfiguration('what cannot be asked for is refused, and nothing is changed', async () => {
+reconfiguration('an invalid request is rejected and changes nothing', async () => {
   const tango = await opening({ spareUnits: 2 });
   for (const [name, change, text] of REFUSED) {
     const error = await failed(tango.log.reconfigure(change as ProjectionChange));
@@ -363,7 +360,7 @@ reconfiguration('the last replica of a position is not removed', async () => {
   assert.is((await failed(double.log.reconfigure({ remove: 1 }))).code, 'ERR_INVALID_ARGUMENT');
 });
 
-reconfiguration('a client that has slept reads where the entries are now', async () => {
+reconfiguration('an idle client reads entries from their new location', async () => {
   const tango = await opening({ storageUnits: 4, spareUnits: 1 });
   const idle = await attach(tango.handle);
   opened.unshift(idle);
@@ -373,7 +370,7 @@ reconfiguration('a client that has slept reads where the entries are now', async
     const { ranges } = tango.log.projection();
     return ranges.length === 1 && ranges[0].extents.every(({ chain }) => chain.length === 2);
   };
-  // The memory that unit 1 has left serves the other chain afterwards, at the same addresses.
+  // Unit 1's memory is reused for the other chain, at the same addresses.
   for (const unit of [1, 3]) {
     await tango.log.reconfigure({ remove: unit });
     await until(`unit ${unit} is replaced`, isWhole);
@@ -381,7 +378,7 @@ reconfiguration('a client that has slept reads where the entries are now', async
   for (let i = 0; i < 16; i++) assert.is(await textAt(idle, i), `entry ${i}`);
 });
 
-reconfiguration('a change that is refused changes nothing, and holds no thread up', async () => {
+reconfiguration('a rejected change has no effect and blocks no thread', async () => {
   const tango = await opening({ spareUnits: 2 });
   const before = tango.log.projection();
   for (const add of [4, 64]) {
@@ -397,7 +394,7 @@ reconfiguration('a change that is refused changes nothing, and holds no thread u
   assert.is((await tango.log.reconfigure({ sequencer: 'none' })).epoch, epoch, 'it is so already');
 });
 
-reconfiguration('the same is asked for twice, one after the other and at once', async () => {
+reconfiguration('handles the same request twice, sequentially and concurrently', async () => {
   const tango = await opening({ spareUnits: 4 });
   const removals = [tango.log.reconfigure({ remove: 1 }), tango.log.reconfigure({ remove: 1 })];
   for (const { ranges } of await within(DEADLINE_MS, 'removals', Promise.all(removals))) {
@@ -424,26 +421,23 @@ reconfiguration('the same is asked for twice, one after the other and at once', 
   await tango.log.append(bytes('entry'), { streams: [RED] });
 });
 
-reconfiguration(
-  'a writer numbers its appends without gaps, whatever was in their way',
-  async () => {
-    const tango = await open({ ...SMALL, link: 'direct' });
-    opened.push(tango);
-    const { log } = tango;
-    const sequences: number[] = [];
-    for (let death = 0; death < 3; death++) {
-      for (let i = 0; i < 5; i++) {
-        const entry = log.readSync(log.appendSync(bytes(`${i}`)));
-        if (entry.kind === 'data') sequences.push(entry.writer.sequence);
-      }
-      await within(DEADLINE_MS, 'a death', tango.kill('sequencer'));
+reconfiguration("a writer's sequence numbers have no gaps across failovers", async () => {
+  const tango = await open({ ...SMALL, link: 'direct' });
+  opened.push(tango);
+  const { log } = tango;
+  const sequences: number[] = [];
+  for (let death = 0; death < 3; death++) {
+    for (let i = 0; i < 5; i++) {
+      const entry = log.readSync(log.appendSync(bytes(`${i}`)));
+      if (entry.kind === 'data') sequences.push(entry.writer.sequence);
     }
-    const [first] = sequences;
-    assert.equal(
-      sequences,
-      Array.from({ length: 15 }, (_, i) => first + i),
-    );
-  },
-);
+    await within(DEADLINE_MS, 'a death', tango.kill('sequencer'));
+  }
+  const [first] = sequences;
+  assert.equal(
+    sequences,
+    Array.from({ length: 15 }, (_, i) => first + i),
+  );
+});
 
 reconfiguration.run();

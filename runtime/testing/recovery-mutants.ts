@@ -1,4 +1,7 @@
-/** Rules of seals, spares and new sequencers that mutants.test.ts breaks, and which test has to see it. */
+/**
+ * Mutants of seals, spares and sequencer failover, each with the test that must catch it (see
+ * mutants.test.ts).
+ */
 import { explored, paper, seedsFrom } from './log-mutants.ts';
 import type { Mutation, SeenMutation } from './simulation/mutant-copy.ts';
 
@@ -15,7 +18,7 @@ const OLD_TOKEN: Mutation = {
     ],
   ],
 };
-/** Other threads come in where a reconfiguration makes several accesses in one flight. */
+/** Adds pauses, so that other threads can run between accesses that a reconfiguration makes in one flight. */
 const SEAMS: Mutation = {
   file: 'runtime/recovery/reconfigure',
   edits: [
@@ -26,7 +29,7 @@ const SEAMS: Mutation = {
 
 export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
   {
-    what: 'a spare joins the chain before it has the past',
+    what: 'a spare joins the chain before it has copied the existing entries',
     file: 'runtime/recovery/rebuild',
     edits: [['if (yield* copyAll(client, owed))', 'if (true)']],
     seenBy: seedsFrom(1),
@@ -53,7 +56,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     andBy: explored(TWO_WRITERS, /the stream is at/),
   },
   {
-    what: 'the scan for the streams leaves the holes open',
+    what: 'the scan that rebuilds the streams leaves holes undecided',
     file: 'runtime/recovery/sequencer-build',
     edits: [['yield* decideBelow(client, tail);', '']],
     seenBy: seedsFrom(54),
@@ -71,7 +74,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(1),
   },
   {
-    what: 'a unit serves whatever the epoch',
+    what: 'a unit ignores seals',
     file: 'actors/unit-steps',
     edits: [['request.epoch <= sealed', 'false']],
     seenBy: seedsFrom(6),
@@ -84,7 +87,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     andBy: explored(TWO_ENTRIES, /two positions/),
   },
   {
-    what: 'a new sequencer goes on where the old one says it was',
+    what: "a new sequencer trusts the old sequencer's counter",
     file: 'runtime/recovery/sequencer-build',
     edits: [
       ['Math.max(sequencer.tail(), slowTailOf(client.memory, client.map))', 'sequencer.tail()'],
@@ -99,13 +102,13 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     andBy: explored(TWO_ENTRIES, /the stream is at|replicas|two positions|acknowledged/),
   },
   {
-    what: 'the tail of a sequencer that is not built counts',
+    what: 'the tail of an unbuilt sequencer is trusted',
     file: 'actors/log-memory',
     edits: [['sequencer.builtEpoch() >= sequencer.requiredBuild()', 'true']],
     seenBy: paper('reconfiguration-paper-2'),
   },
   {
-    what: 'a trim is not told to the unit that is being rebuilt',
+    what: 'a trim is not sent to the unit that is being rebuilt',
     file: 'runtime/log/chain',
     edits: [['(yield* forgetInCopies(chain)) && ', '']],
     seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*trimmed during a rebuild/],
@@ -120,7 +123,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(22),
   },
   {
-    what: 'chunks with copies of the dead are free',
+    what: 'chunks that hold copies made by dead threads are freed',
     file: 'actors/log-memory',
     edits: [
       [
@@ -143,19 +146,19 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(12636),
   },
   {
-    what: 'a rebuild under a seal takes all the room',
+    what: 'a rebuild under a seal uses up all free memory',
     file: 'runtime/recovery/rebuild',
     edits: [['slots.sealedEpoch() >= client.map.epoch', 'false']],
     seenBy: seedsFrom(46709),
   },
   {
-    what: 'the range after a lost chain begins where its survivors say',
+    what: "the range after a lost chain starts at the surviving chains' tail",
     file: 'actors/next-projection',
     edits: [['isUnknown ? Math.max(slowTail, knownTail) : slowTail', 'slowTail']],
     seenBy: seedsFrom(6563),
   },
   {
-    what: 'actors stay where their thread was',
+    what: 'actors are not moved off a dead thread',
     file: 'runtime/recovery/reconfigure',
     edits: [['moveHomes(client, named, change, taken);', '']],
     seenBy: seedsFrom(1),
@@ -167,13 +170,13 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(131),
   },
   {
-    what: 'the lock of a dead thread stays',
+    what: "a dead thread's lock is not broken",
     file: 'runtime/recovery/reconfigure',
     edits: [['sequencer.breakLock(owner);', 'void 0;']],
     seenBy: seedsFrom(7),
   },
   {
-    what: 'a flight does not begin with a look at the projection',
+    what: 'a flight does not start by checking the projection',
     file: 'runtime/log/log-access',
     edits: [
       [
@@ -190,7 +193,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: seedsFrom(10),
   },
   {
-    what: 'a gateway takes an entry for written that only a lost head had',
+    what: 'a gateway treats an entry as written although only a lost head had it',
     file: 'runtime/cluster/entry-placer',
     edits: [["return new Look(this.#client).at(position) === 'entry';", 'return true;']],
     seenBy: explored('gateway, 1F 1G, 1 kill', /position=0 is unwritten/),
@@ -214,7 +217,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: explored('1A 1F 1G', /junk is never below a head|acknowledged and lost/),
   },
   {
-    what: 'a spare is claimed by two',
+    what: 'two threads can claim the same spare',
     file: 'shared-memory/unit-memory',
     edits: [
       [
@@ -232,20 +235,20 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     ),
   },
   {
-    what: 'a reconfiguration has seams',
+    what: 'other threads run in the middle of a reconfiguration',
     ...SEAMS,
     seenBy: explored('2G 1A, different units'),
     isHarmless: true,
   },
   {
-    what: 'a token of an older epoch is kept, and its chain',
+    what: 'a token from an older epoch is reused with its old chain',
     ...OLD_TOKEN,
     seenBy: explored('1A 1F 1G', /acknowledged and lost|replicas disagree|junk is never/),
   },
   {
-    // The tail outlives its sequencer, so the position is below the new one, and the next sequencer is built
-    // only when everything below is decided.
-    what: 'a token of an older epoch is kept, and only the sequencer is new',
+    // This is harmless. The tail outlives its sequencer, so the position is below the new tail, and the
+    // next sequencer is built only after all lower positions are decided.
+    what: 'a token from an older epoch is reused when only the sequencer has changed',
     ...OLD_TOKEN,
     seenBy: explored(TWO_WRITERS),
     isHarmless: true,
@@ -263,7 +266,7 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'none is written'],
   },
   {
-    what: 'an empty checkpoint of the streams is believed',
+    what: 'an empty checkpoint of the streams is trusted',
     file: 'runtime/recovery/sequencer-build',
     edits: [['&& mayBeOfStore', '&& false']],
     seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'hides nothing'],

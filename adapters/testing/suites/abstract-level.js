@@ -1,4 +1,6 @@
-/** The suite of abstract-level, on a log with the options in OPEN. Run by ../suites.test.ts. */
+/**
+ * Runs abstract-level's test suite on a log opened with the options in OPEN. Started by ../suites.test.ts.
+ */
 import suite from 'abstract-level/test/index.js';
 import test from 'tape';
 import { TangoLevel } from '../../../dist/adapters/abstract-level.js';

@@ -1,6 +1,6 @@
 /**
- * The tests that @fastify/rate-limit ships, with ours as its default store, on a log with the options in
- * OPEN. Run by ../suites.test.ts.
+ * Runs the tests of @fastify/rate-limit with the adapter as the default store, on a log opened with the
+ * options in OPEN. Started by ../suites.test.ts.
  */
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';

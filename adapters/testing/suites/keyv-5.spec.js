@@ -1,4 +1,4 @@
-/** The suite of keyv 5, on a log with the options in OPEN. Run by ../suites.test.ts. */
+/** Runs keyv 5's test suite on a log opened with the options in OPEN. Started by ../suites.test.ts. */
 import { createRequire } from 'node:module';
 import suite, { keyvIteratorTests } from '@keyv/test-suite';
 import Keyv from 'keyv';

@@ -1,4 +1,4 @@
-/** Uses one adapter with the version that ../older-versions.test.ts has put in place of its package. */
+/** Tests one adapter with the package version that ../older-versions.test.ts has substituted. */
 import assert from 'node:assert/strict';
 import { open } from '../../../dist/index.js';
 

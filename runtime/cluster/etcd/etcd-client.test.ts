@@ -17,7 +17,7 @@ etcdClient.after.each(() => {
   for (const member of members) member.stop();
 });
 
-/** A client of members that answer like this, in this order. */
+/** Starts one fake member per reply function and creates a client for them, in that order. */
 async function open(
   replies: readonly ((path: string, token?: string) => Reply)[],
   options: Partial<EtcdOptions> = {},
@@ -41,7 +41,7 @@ for (const [status, text] of [
   [14, 'etcdserver: request timed out'],
   [2, 'etcdserver: too many requests'],
 ] as const) {
-  etcdClient(`asks another member after ${status} ${text}, and goes on with that one`, async () => {
+  etcdClient(`switches to another member after ${status} ${text}`, async () => {
     await open([() => ({ status, text }), () => OK]);
     for (let i = 0; i < 3; i++) await client.call(STATUS, {});
     assert.equal(
@@ -68,14 +68,14 @@ for (const [status, text, outcome, code] of [
   });
 }
 
-etcdClient('an attempt that may have been made is not forgotten after a refusal', async () => {
+etcdClient('the outcome stays unknown when a retry is rejected', async () => {
   const timeout = { status: 14, text: 'etcdserver: request timed out' };
   const refusal = { status: 7, text: 'etcdserver: permission denied' };
   await open([() => timeout, () => refusal]);
   assert.is((await failureOf(client.call(STATUS, {}))).outcome, 'unknown');
 });
 
-/** Users are enabled once `areEnabled()`. */
+/** Returns a reply function that requires authentication once `areEnabled()` returns true. */
 function withUsers(areEnabled: () => boolean): (path: string, token?: string) => Reply {
   return (path, token) => {
     if (path === AUTHENTICATE.path) {
@@ -87,7 +87,7 @@ function withUsers(areEnabled: () => boolean): (path: string, token?: string) =>
   };
 }
 
-etcdClient('logs in when users are enabled while it is connected', async () => {
+etcdClient('logs in when authentication is enabled while it is connected', async () => {
   let areEnabled = false;
   await open([withUsers(() => areEnabled)], { user: 'me', password: 'secret' });
   await client.call(STATUS, {});
@@ -95,14 +95,14 @@ etcdClient('logs in when users are enabled while it is connected', async () => {
   await client.call(STATUS, {});
 });
 
-etcdClient('says at once that etcd wants a user where it was given none', async () => {
+etcdClient('fails immediately if etcd requires a user and none is configured', async () => {
   await open([withUsers(() => true)]);
   const failure = await failureOf(client.call(STATUS, {}));
   assert.equal([failure.outcome, members[0].paths.length], ['refused', 1]);
   assert.match(failure.message, /user name is empty/);
 });
 
-etcdClient('sends and receives much at once', async () => {
+etcdClient('sends and receives many large messages concurrently', async () => {
   const value = Buffer.alloc(2 ** 20, 'x');
   const found = { key: 'a', createRevision: 1, modRevision: 1, version: 1, lease: 0, value };
   const answer = { responses: [{ range: { header: undefined, kvs: [found], more: false } }] };

@@ -34,28 +34,28 @@ protobuf('decodes what it has encoded', () => {
   });
 });
 
-protobuf('writes the bytes that others do', () => {
+protobuf('produces the standard wire format', () => {
   const encoded = encode(SHAPE, { name: 'ab', center: { x: 300, y: 0 } });
-  // Tag 1 of kind 2, length, text; tag 16 of kind 2 in two bytes, length, 300 in two bytes, a zero.
+  // Field 1, wire type 2, length, text; field 16, wire type 2 (two bytes), length, x=300 (two bytes), y=0.
   assert.is(encoded.toString('hex'), '0a026162' + '820105' + '08ac02' + '1000');
 });
 
-protobuf('takes what is absent for nothing, and skips what it does not know', () => {
+protobuf('defaults absent fields and skips unknown fields', () => {
   const more = { ...POINT, z: int(9), t: text(10) };
   assert.equal(decode(POINT, encode(more, { x: 1, z: 5, t: 'later' })), { x: 1, y: 0 });
   const { data, ...rest } = decode(SHAPE, Buffer.alloc(0));
   assert.is(data.length, 0);
   assert.equal(rest, { name: '', isOpen: false, center: undefined, corners: [] });
-  // Fixed widths, of 64 and 32 bits, then x.
+  // A 64-bit and a 32-bit fixed-width field, followed by x.
   const fixed = Buffer.from(`41${'00'.repeat(8)}4d${'00'.repeat(4)}0807`, 'hex');
   assert.equal(decode(POINT, fixed), { x: 7, y: 0 });
 });
 
-protobuf('refuses a message that ends too early, wherever that is', () => {
+protobuf('rejects a message that is truncated within any field', () => {
   const whole = encode(SHAPE, { name: 'name', center: { x: 300 } });
   const ends = [6, 9];
   for (let length = 1; length < whole.length; length++) {
-    // Between two fields it is another message.
+    // A cut between two fields leaves a valid message.
     if (length === ends[0]) continue;
     assert.throws(() => decode(SHAPE, whole.subarray(0, length)), /a message ends within/);
   }

@@ -5,7 +5,7 @@ import { SharedRead } from './shared-read.ts';
 
 const sharedRead = suite('shared read');
 
-sharedRead('a caller that comes while one is under way shares the next', async () => {
+sharedRead('callers that arrive during a read share the next read', async () => {
   const goOn: ((value: number) => void)[] = [];
   const shared = new SharedRead(() => new Promise<number>((done) => goOn.push(done)), 60_000);
   const all = [shared.read(), shared.read(), shared.read()];
@@ -17,7 +17,7 @@ sharedRead('a caller that comes while one is under way shares the next', async (
   assert.equal(await Promise.all(all), [1, 2, 2]);
 });
 
-sharedRead('no caller waits for longer because one was under way', async () => {
+sharedRead("a read in progress does not extend a later caller's timeout", async () => {
   const shared = new SharedRead(() => new Promise(() => {}), 10);
   void shared.read();
   const outcome = shared.read().catch((error) => error.outcome);

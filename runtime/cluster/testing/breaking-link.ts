@@ -1,14 +1,14 @@
-/** A network to a test's own server that breaks at a certain request, until it is mended. */
+/** A TCP proxy to a test's server that breaks at chosen requests and stays broken until mend() is called. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export interface Break {
-  /** What the request has in it. */
+  /** Text that identifies the request. */
   readonly at: string;
-  /** Whether it arrives, and only its answer is lost. */
+  /** Whether the request still reaches the server, so that only its reply is lost. */
   readonly arrives: boolean;
 }
 
-/** A request may come in two pieces. */
+/** The bytes retained from the previous chunk, because a request may be split across two chunks. */
 const OVERLAP_BYTES = 100;
 
 export class BreakingLink {
@@ -29,8 +29,11 @@ export class BreakingLink {
   }
 
   /**
-   * `target`: a URL on this machine. The breaks come in this order. `served`: after it, the server has done
-   * what it was asked.
+   * Starts a proxy.
+   *
+   * @param target A URL on this machine.
+   * @param breaks The breaks, in the order in which they occur.
+   * @param served Resolves once the server has processed the requests that it has received.
    */
   static async to(
     target: string,
@@ -44,7 +47,7 @@ export class BreakingLink {
     return link;
   }
 
-  /** The next time. */
+  /** Resolves at the next break. */
   broken(): Promise<void> {
     return new Promise((resolve) => {
       this.#broke = resolve;

@@ -1,4 +1,4 @@
-/** Certificates for a test's own servers and clients, made by openssl. */
+/** Generates certificates for a test's servers and clients with openssl. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,12 +6,12 @@ import { join } from 'node:path';
 export const HAS_OPENSSL = spawnSync('openssl', ['version']).status === 0;
 
 export interface Certificate {
-  /** Paths of files. */
+  /** The file paths of the certificate and its key. */
   readonly cert: string;
   readonly key: string;
 }
 
-/** An authority that signs certificates, for one folder. */
+/** A certificate authority that writes its files to one folder. */
 export class Authority {
   readonly #folder: string;
   readonly #own: Certificate;
@@ -21,12 +21,12 @@ export class Authority {
     this.#own = this.#make(name, ['-x509', '-days', '2']);
   }
 
-  /** What others need to believe it. */
+  /** The path of the CA certificate that peers must trust. */
   get ca(): string {
     return this.#own.cert;
   }
 
-  /** For a server on loopback, or a client. `days`: 0 for one that has expired. */
+  /** Issues a certificate for a loopback server or a client. With `days` set to 0, it is already expired. */
   sign(name: string, days = 2): Certificate {
     const { cert, key } = this.#make(name, []);
     const extensions = join(this.#folder, `${name}.ext`);

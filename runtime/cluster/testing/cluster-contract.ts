@@ -1,4 +1,4 @@
-/** What every ClusterLog has to do, whatever is behind it. */
+/** The contract tests that every ClusterLog implementation must pass. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
@@ -8,9 +8,9 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { ClusterLog } from '../cluster-log.ts';
 import { Recorder } from './recorder.ts';
 
-/** A log of its own for each test. */
+/** A fixture that provides a separate log for each test. */
 export interface Bed {
-  /** Another process that shares the log. */
+  /** Opens the log as a new process. */
   open(): Promise<ClusterLog>;
 }
 
@@ -23,7 +23,12 @@ const WAIT_MS = 20_000;
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ROUNDS = amount('CLUSTER_ROUNDS', { short: 40, long: 200 });
 
-/** `from`: up to where it has the log; `first`: where the first batch begins that it has to be told then. */
+/**
+ * Opens the log and follows it with a Recorder.
+ *
+ * @param from The position up to which the process already has the log.
+ * @param first The expected position of the first delivered batch.
+ */
 export async function opened(bed: Bed, from = 0, first = 0): Promise<Opened> {
   const log = await within(WAIT_MS, 'the log is open', bed.open());
   const seen = new Recorder(first);
@@ -31,7 +36,7 @@ export async function opened(bed: Bed, from = 0, first = 0): Promise<Opened> {
   return { log, seen };
 }
 
-/** `text` in an entry of its own for each character, or `entries`. */
+/** Appends `text` as a batch that counts as `entries` entries, by default one per character. */
 export function appendText(log: ClusterLog, text: string, entries = text.length): Promise<number> {
   return within(WAIT_MS, `append ${text}`, log.append(entries, Buffer.from(text), { text }));
 }
@@ -69,7 +74,7 @@ function openAll(open: Open, count: number): Promise<Opened[]> {
 }
 
 function testBatches(test: Test, open: Open): void {
-  test('a new log is empty, and its first process lives', async () => {
+  test('a new log is empty, and its first process is alive', async () => {
     const { log, seen } = await open();
     assert.is(await log.sync(), 0);
     assert.equal([...seen.alive], [[log.process, '']]);
@@ -78,7 +83,7 @@ function testBatches(test: Test, open: Open): void {
     await log.close();
   });
 
-  test('a listener that has the beginning is told the rest', async () => {
+  test('a listener that has a prefix of the log receives the rest', async () => {
     const { log } = await open();
     for (const text of ['ab', 'cde', 'f']) await appendText(log, text);
     const cases = [
@@ -97,7 +102,7 @@ function testBatches(test: Test, open: Open): void {
     await log.close();
   });
 
-  test('every process sees the same batches at the same positions, and the writer its own', async () => {
+  test('all processes see the same batches, and a writer recognizes its own', async () => {
     const [a, b] = await openAll(open, 2);
     assert.is(await appendText(a.log, 'one'), 0);
     assert.is(await appendText(b.log, 'two!'), 3);
@@ -118,7 +123,7 @@ function testBatches(test: Test, open: Open): void {
     await Promise.all([a.log.close(), b.log.close()]);
   });
 
-  test('an append resolves after the listener was told', async () => {
+  test('an append resolves after the listener is notified', async () => {
     const { log, seen } = await open();
     const positions = await Promise.all(
       Array.from({ length: 20 }, async (_, i) => {
@@ -135,7 +140,7 @@ function testBatches(test: Test, open: Open): void {
     await log.close();
   });
 
-  test('takes a batch of the largest size, also for processes that join later', async () => {
+  test('delivers batches of the maximum size, also to processes that join later', async () => {
     const { log } = await open();
     const bytes = Buffer.alloc(log.batchBytesMax, 'x');
     await Promise.all([1, 2, 3, 4].map(() => log.append(1, bytes, {})));
@@ -149,7 +154,7 @@ function testBatches(test: Test, open: Open): void {
 }
 
 function testOthers(test: Test, open: Open): void {
-  test('sync waits for what others have appended before', async () => {
+  test("sync waits for other processes' earlier appends", async () => {
     const [a, b] = await openAll(open, 2);
     for (let i = 0; i < 10; i++) {
       const position = await appendText(a.log, 'x');
@@ -160,7 +165,7 @@ function testOthers(test: Test, open: Open): void {
     await Promise.all([a.log.close(), b.log.close()]);
   });
 
-  test('says which processes live: they have opened the log and not closed it', async () => {
+  test('reports a process as alive from open until close', async () => {
     const [a, b] = await openAll(open, 2);
     const both = [a.log.process, b.log.process].sort();
     assert.is(new Set(both).size, 2);
@@ -174,12 +179,12 @@ function testOthers(test: Test, open: Open): void {
 }
 
 function testWords(test: Test, open: Open): void {
-  test('tells every process what one has said last, until it ends', async () => {
+  test("publishes a process's latest status text until it closes", async () => {
     const [a, b] = await openAll(open, 2);
     const { process } = a.log;
     for (let i = 0; i < 10; i++) {
       await within(WAIT_MS, 'it is said', a.log.say(`${i}: äöü`));
-      await until('the other hears it', () => b.seen.alive.get(process) === `${i}: äöü`);
+      await until('the other process receives it', () => b.seen.alive.get(process) === `${i}: äöü`);
     }
     const late = await open();
     assert.equal([...late.seen.alive.values()].sort(), ['', '', '9: äöü']);
@@ -195,7 +200,7 @@ function testWords(test: Test, open: Open): void {
 }
 
 function testTrimAndClose(test: Test, open: Open): void {
-  test('trims whole batches, tells every process, and one that joins later begins there', async () => {
+  test('trims whole batches, notifies all processes, and starts new ones there', async () => {
     const [a, b] = await openAll(open, 2);
     for (const text of ['one', 'two', 'three']) await appendText(a.log, text);
     await b.log.sync();
@@ -217,7 +222,7 @@ function testTrimAndClose(test: Test, open: Open): void {
     await Promise.all([a, b, late].map(({ log }) => log.close()));
   });
 
-  test('refuses everything once it is closed, and what it has appended stays', async () => {
+  test('rejects every call after close, and retains its appends', async () => {
     const { log, seen } = await open();
     const appends = ['a', 'b', 'c'].map((text) => appendText(log, text));
     await log.close();
@@ -233,7 +238,7 @@ function testTrimAndClose(test: Test, open: Open): void {
 }
 
 function testMany(test: Test, open: Open): void {
-  test(`processes that write, trim, come and go see one log (SEED=${SEED})`, async () => {
+  test(`processes that write, trim, join and leave see one log (SEED=${SEED})`, async () => {
     const random = new Random(SEED);
     const all = await openAll(open, 3);
     const there = new Set(all);

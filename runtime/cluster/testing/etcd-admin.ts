@@ -1,4 +1,4 @@
-/** What the administrator of an etcd cluster does to it: keys of others, compaction, quotas, users. */
+/** Administrative etcd operations for tests: arbitrary keys, compaction, quotas and users. */
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { type Method, RANGE_KEYS, TXN } from '../etcd/etcd-messages.ts';
 import { checkEtcdOptions, type EtcdOptions } from '../etcd/etcd-options.ts';
@@ -16,7 +16,7 @@ function method<Request extends Fields>(path: string, request: Request): Method<
   return { path: `/etcdserverpb.${path}`, request, answer: {} };
 }
 
-/** `physical`: answers once the room is free. */
+/** With `physical`, etcd replies only after the space has been freed. */
 const COMPACT = method('KV/Compact', { revision: int(1), physical: bool(2) });
 const DEFRAGMENT = method('Maintenance/Defragment', {});
 const ENABLE = method('Auth/AuthEnable', {});
@@ -30,7 +30,7 @@ const GRANT = method('Auth/RoleGrantPermission', {
 });
 const READ_AND_WRITE = 2;
 
-/** The numbers of members do not fit, but two that are the same remain so. */
+/** Member ids lose precision as JavaScript numbers, but equal ids still compare equal. */
 const STATUS = {
   ...method('Maintenance/Status', {}),
   answer: { header: message(1, { member: int(2) }), leader: int(4) },
@@ -54,13 +54,13 @@ export class EtcdAdmin {
     return Buffer.from(kvs[0].value).toString();
   }
 
-  /** Whether the first endpoint is that of the leader. */
+  /** Returns true if the first endpoint is the leader. */
   async isLeader(): Promise<boolean> {
     const { header, leader } = await this.#client.call(STATUS, {});
     return header!.member === leader;
   }
 
-  /** All keys that begin with `prefix`, which ends in a slash. */
+  /** Returns all keys that start with `prefix`, which must end in a slash. */
   async keys(prefix: string): Promise<string[]> {
     const range = { key: prefix, rangeEnd: `${prefix.slice(0, -1)}0`, keysOnly: true };
     const { responses } = await this.#client.call(TXN, { success: [{ range }] });
@@ -76,28 +76,31 @@ export class EtcdAdmin {
     await this.#client.call(TXN, { success: [{ delete: range }] });
   }
 
-  /** Forgets the whole past. */
+  /** Compacts etcd's entire history. */
   async compact(): Promise<void> {
     const { header } = await this.#client.call(RANGE_KEYS, { key: 'any' });
     const request = { revision: header!.revision, physical: true };
     await this.#client.call(COMPACT, request).catch((failure: Error) => {
-      // By an attempt before, whose answer came late.
+      // An earlier attempt succeeded, but its reply came late.
       if (!failure.message.includes('has been compacted')) throw failure;
     });
   }
 
-  /** What one does when etcd has reached its quota; for a cluster of one. */
+  /**
+   * Recovers a single-member cluster that has reached its quota: compacts, defragments and clears the
+   * alarm.
+   */
   async makeRoom(): Promise<void> {
     await this.compact();
     await this.#client.call(DEFRAGMENT, {});
-    // By HTTP, since the numbers of members are larger than those of JavaScript.
+    // Use the JSON API, because member ids do not fit in JavaScript numbers.
     const { alarms } = await this.#alarm({ action: 'GET' });
     for (const { memberID } of alarms) {
       await this.#alarm({ action: 'DEACTIVATE', memberID, alarm: 'NOSPACE' });
     }
   }
 
-  /** From then on, every client has to log in. `user` may use the keys below `prefix`. */
+  /** Enables authentication, and gives `user` access to the keys below `prefix`. */
   async enableUsers(user: string, password: string, prefix: string): Promise<void> {
     await this.#call(ADD_USER, { name: 'root', password });
     await this.#call(GRANT_ROLE, { user: 'root', role: 'root' });
@@ -122,7 +125,8 @@ export class EtcdAdmin {
 
   async #call<F extends Fields>(what: Method<F, Fields>, request: MessageGiven<F>): Promise<void> {
     await this.#client.call(what, request).catch((failure: Error) => {
-      // By an attempt before, whose answer came late. Once users are enabled, this one has no name.
+      // An earlier attempt succeeded, but its reply came late. If it enabled authentication, the retry has
+      // no user.
       if (!/already exists|user name is empty/.test(failure.message)) throw failure;
     });
   }

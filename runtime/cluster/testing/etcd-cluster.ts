@@ -1,6 +1,6 @@
 /**
- * An etcd cluster of a test's own, on loopback, with its data in a folder of its own. Its members may be
- * killed, stopped and revived; nothing of it outlives the test, not even if the test itself is killed.
+ * Runs a private etcd cluster for a test, on loopback and with its own data folder. Members can be killed,
+ * paused and restarted. No process or data outlives the test, even if the test is killed.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -12,7 +12,7 @@ import { join } from 'node:path';
 
 const ETCD = process.env.TANGOLOG_ETCD ?? 'etcd';
 
-/** What `etcd --version` says, or undefined if there is none. */
+/** The version that `etcd --version` reports, or undefined if etcd is not installed. */
 export const ETCD_VERSION = /etcd Version: (\S+)/.exec(
   String(spawnSync(ETCD, ['--version'], { encoding: 'utf8' }).stdout ?? ''),
 )?.[1];
@@ -22,8 +22,8 @@ if (ETCD_VERSION === undefined) {
 }
 
 /**
- * Ends its etcd when it is told to, with a line, or when the test that has started it is gone: then its input
- * ends, and the data is not needed any more.
+ * A shell wrapper that kills its etcd when it reads a line. If its input closes instead, the test has died,
+ * so it kills etcd and also deletes the data.
  */
 const GUARD =
   'trap "" HUP INT TERM; "$@" & echo $!; read line || gone=1; kill -9 $!; wait; ' +
@@ -44,7 +44,7 @@ export class Member {
     this.#flags = flags;
   }
 
-  /** Also after it was killed: then it goes on with what it has on disk. */
+  /** Starts the member. After a kill, the member resumes from its data on disk. */
   async start(): Promise<void> {
     const log = openSync(join(this.#folder, `${this.#name}.log`), 'a');
     const stdio = ['pipe', 'pipe', log] as const;
@@ -57,7 +57,7 @@ export class Member {
     this.#pid = Number(text);
   }
 
-  /** As by `kill -9`. */
+  /** Kills the member with SIGKILL. */
   async kill(): Promise<void> {
     const guard = this.#guard;
     if (guard === undefined || guard.exitCode !== null) return;
@@ -66,7 +66,7 @@ export class Member {
     await gone;
   }
 
-  /** It stands still, with all its connections open. */
+  /** Suspends the member, leaving its connections open. */
   pause(): void {
     process.kill(this.#pid, 'SIGSTOP');
   }
@@ -75,7 +75,7 @@ export class Member {
     process.kill(this.#pid, 'SIGCONT');
   }
 
-  /** What it has written last. */
+  /** Returns the end of the member's log output. */
   log(): string {
     return readFileSync(join(this.#folder, `${this.#name}.log`), 'utf8').slice(-4000);
   }
@@ -85,7 +85,7 @@ export interface EtcdClusterOptions {
   readonly members?: number;
   readonly flags?: readonly string[];
   readonly scheme?: 'http' | 'https';
-  /** Waits for the disk, as etcd does unless it is told otherwise. Default false. */
+  /** Whether etcd calls fsync, as it does in production. Defaults to false. */
   readonly syncs?: boolean;
 }
 
@@ -111,9 +111,9 @@ export class EtcdCluster {
         ...['--listen-client-urls', url, '--advertise-client-urls', url],
         ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
         ...['--initial-cluster', cluster, '--initial-cluster-token', folder],
-        // A member that is killed, unlike a machine, has written all of it.
+        // Killing a process, unlike a machine crash, loses no written data.
         ...(options.syncs === true ? [] : ['--unsafe-no-fsync']),
-        // Half of the default, so that a new leader is there sooner.
+        // Half of the defaults, to speed up elections.
         ...['--heartbeat-interval', '50', '--election-timeout', '500'],
       ];
       return new Member(`m${i}`, folder, url, [...own, ...flags]);
@@ -126,7 +126,7 @@ export class EtcdCluster {
     return this.members.map(({ url }) => url);
   }
 
-  /** Keeps what a cluster of one has now, for restore(). */
+  /** Saves the data of a single-member cluster for restore(). */
   async save(): Promise<void> {
     const [member] = this.members;
     await member.kill();
@@ -134,7 +134,9 @@ export class EtcdCluster {
     await member.start();
   }
 
-  /** Puts it back, as etcdctl does with a snapshot. `meanwhile` is called while it is down. */
+  /**
+   * Restores the saved data, like an etcdctl snapshot restore. Calls `meanwhile` while the member is down.
+   */
   async restore<T>(meanwhile: () => T): Promise<T> {
     const [member] = this.members;
     await member.kill();
@@ -151,7 +153,7 @@ export class EtcdCluster {
   }
 }
 
-/** Below those that the system gives to clients that connect: a member that is down keeps its port. */
+/** Below the ephemeral port range, so that no client socket takes the port of a member that is down. */
 const PORTS = { from: 12_000, to: 32_000 } as const;
 
 async function freePorts(count: number): Promise<number[]> {

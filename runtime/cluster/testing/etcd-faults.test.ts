@@ -1,4 +1,4 @@
-/** What the members of an etcd cluster, and the network to them, may do to a log. */
+/** Tests the log under failures of etcd members and of the network. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/testing/simulation/random.ts';
@@ -17,7 +17,10 @@ const ROUNDS = amount('ETCD_FAULTS', { short: 1, long: 5 });
 const CHAOS = amount('ETCD_CHAOS', { short: 2, long: 30 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const WAIT_MS = 60_000 + 10_000 * Math.max(ROUNDS, CHAOS);
-/** A session that no fault here ends: an older leader that has stood still ends shorter ones. */
+/**
+ * A session timeout that outlasts every fault here. A former leader that was paused can expire shorter
+ * sessions.
+ */
 const LONG_MS = 60_000;
 const faults = suite('log in etcd, under faults');
 
@@ -26,7 +29,7 @@ let admin: EtcdAdmin;
 let prefixes = 0;
 let all: Opened[] = [];
 
-/** Processes that share a log; each asks another member first. */
+/** Opens `count` processes on one log. Each process tries a different member first. */
 async function open(count: number): Promise<Opened[]> {
   const prefix = `faults${++prefixes}`;
   const { endpoints } = cluster;
@@ -39,7 +42,7 @@ async function open(count: number): Promise<Opened[]> {
   return all;
 }
 
-/** Another process, whose only way to etcd is the link. */
+/** Opens another process that can reach etcd only through the returned proxy. */
 async function openOver(sessionTimeoutMs = LONG_MS): Promise<[Opened, Link]> {
   const link = await Link.to(cluster.endpoints[0]);
   const etcd = { endpoints: [link.url], prefix: `faults${prefixes}` };
@@ -48,7 +51,7 @@ async function openOver(sessionTimeoutMs = LONG_MS): Promise<[Opened, Link]> {
   return [one, link];
 }
 
-/** An append whose first attempt is on its way for as long as the test likes. */
+/** Starts an append whose first attempt stays in the proxy until the test delivers it. */
 async function strandAppend(
   { log }: Opened,
   link: Link,
@@ -58,7 +61,7 @@ async function strandAppend(
   link.hold();
   const append = appendText(log, text, 1);
   await until('it was sent', () => link.holds(text));
-  // The end of the request may come by itself.
+  // The end of the request may arrive in a separate packet.
   await new Promise((resolve) => setTimeout(resolve, 50));
   link.strand();
   then();
@@ -105,7 +108,7 @@ if (ETCD_VERSION === undefined) {
   });
 }
 
-test('leaders are killed under load: nothing is lost, nothing is there twice', async () => {
+test('killing leaders under load loses and duplicates nothing', async () => {
   const load = new Load(await open(3));
   for (let i = 0; i < ROUNDS; i++) {
     await appendsMore(load, 20);
@@ -119,25 +122,22 @@ test('leaders are killed under load: nothing is lost, nothing is there twice', a
   load.checkErrors();
 });
 
-inLongRun(test)(
-  'members stand still under load: the others go on, and so does the log',
-  async () => {
-    const load = new Load(await open(3));
-    for (let i = 0; i < ROUNDS; i++) {
-      await appendsMore(load, 20);
-      // Not only leaders.
-      const member = i % 2 === 0 ? await findLeader() : cluster.members[i % 3];
-      member.pause();
-      await appendsMore(load, 20);
-      member.resume();
-    }
-    await load.end();
-    await load.check();
-    load.checkErrors();
-  },
-);
+inLongRun(test)('the log continues while members are paused under load', async () => {
+  const load = new Load(await open(3));
+  for (let i = 0; i < ROUNDS; i++) {
+    await appendsMore(load, 20);
+    // Pause followers too.
+    const member = i % 2 === 0 ? await findLeader() : cluster.members[i % 3];
+    member.pause();
+    await appendsMore(load, 20);
+    member.resume();
+  }
+  await load.end();
+  await load.check();
+  load.checkErrors();
+});
 
-inLongRun(test)('most members die, and come back: what was under way goes on', async () => {
+inLongRun(test)('appends continue after a majority of members restarts', async () => {
   const load = new Load(await open(2));
   await appendsMore(load, 20);
   const lost = cluster.members.slice(1);
@@ -149,13 +149,13 @@ inLongRun(test)('most members die, and come back: what was under way goes on', a
   load.checkErrors();
 });
 
-inLongRun(test)('the log is trimmed, and the past of etcd compacted, under load', async () => {
+inLongRun(test)('survives trims and etcd compaction under load', async () => {
   const logs = await open(3);
   const load = new Load(logs);
   for (let i = 0; i < 5 * ROUNDS; i++) {
     await appendsMore(load, 20);
     const { log, seen } = logs[i % 3];
-    // It may have heard of none yet.
+    // This process may not have received any batch yet.
     await log.sync();
     const last = seen.batches.at(-1)!.position;
     await log.trim(last - 10);
@@ -177,34 +177,31 @@ test('an attempt that arrives after its batch was trimmed changes nothing', asyn
   const position = await append;
   await one.log.trim(position + 1);
   await link.deliver();
-  // Whatever etcd makes of it, it has done before it does this.
+  // etcd processes the late attempt before it finishes these appends.
   for (let i = 0; i < 10; i++) await appendText(other.log, 'later');
   assert.equal(countOf(other, 'once'), 1);
   assert.is(await one.log.sync(), 51);
   await link.close();
 });
 
-inLongRun(test)(
-  'an attempt that arrives after its process was taken for dead changes nothing',
-  async () => {
-    const [other] = await open(1);
-    const [one, link] = await openOver(1000);
-    const [append] = await strandAppend(one, link, 'never', () => link.cut());
-    const { process } = one.log;
-    await until('it is taken for dead', () => !other.seen.alive.has(process));
-    assert.ok(one.seen.livesUntilMs < monotonicMs(), 'not before the time that it was told');
-    link.mend();
-    assert.is(await append.catch((error) => error.code), 'ERR_SESSION_EXPIRED');
-    await until('it lives again', () => one.seen.lapses === 1 && other.seen.alive.has(process));
-    await link.deliver();
-    for (let i = 0; i < 10; i++) await appendText(other.log, 'later');
-    assert.equal(countOf(other, 'never'), 0);
-    assert.is(await one.log.sync(), 50);
-    await link.close();
-  },
-);
+inLongRun(test)('an attempt that arrives after its session expired changes nothing', async () => {
+  const [other] = await open(1);
+  const [one, link] = await openOver(1000);
+  const [append] = await strandAppend(one, link, 'never', () => link.cut());
+  const { process } = one.log;
+  await until('its session expires', () => !other.seen.alive.has(process));
+  assert.ok(one.seen.livesUntilMs < monotonicMs(), 'not before the time that it was told');
+  link.mend();
+  assert.is(await append.catch((error) => error.code), 'ERR_SESSION_EXPIRED');
+  await until('it rejoins', () => one.seen.lapses === 1 && other.seen.alive.has(process));
+  await link.deliver();
+  for (let i = 0; i < 10; i++) await appendText(other.log, 'later');
+  assert.equal(countOf(other, 'never'), 0);
+  assert.is(await one.log.sync(), 50);
+  await link.close();
+});
 
-test('a process that was cut off catches up, although the past is compacted', async () => {
+test("a disconnected process catches up after etcd's history is compacted", async () => {
   const [other] = await open(1);
   const [one, link] = await openOver();
   await appendText(other.log, 'before');
@@ -218,7 +215,7 @@ test('a process that was cut off catches up, although the past is compacted', as
   await link.close();
 });
 
-test('a process that was cut off while the log was trimmed goes on behind that', async () => {
+test('a process that was disconnected during a trim resumes after the trim', async () => {
   const [other] = await open(1);
   const [one, link] = await openOver();
   link.cut();
@@ -226,7 +223,7 @@ test('a process that was cut off while the log was trimmed goes on behind that',
   await appendText(other.log, 'unseen');
   await other.log.trim(6);
   link.mend();
-  // Whether it was among what is gone cannot be known.
+  // The process cannot know whether its append was among the trimmed batches.
   assert.is(await lost, 'ERR_TIMEOUT');
   assert.equal([one.seen.passes, one.seen.base, one.seen.lapses], [1, 6, 0]);
   assert.is(await appendText(one.log, 'again'), 6);
@@ -238,7 +235,7 @@ test('a process that was cut off while the log was trimmed goes on behind that',
   await link.close();
 });
 
-test(`all of it at once, and every process sees one log (SEED=${SEED})`, async () => {
+test(`all processes see one log under random faults (SEED=${SEED})`, async () => {
   const random = new Random(SEED);
   const links = await Promise.all(cluster.endpoints.map((url) => Link.to(url)));
   const prefix = `faults${++prefixes}`;

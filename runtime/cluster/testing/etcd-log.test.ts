@@ -23,7 +23,7 @@ if (ETCD_VERSION === undefined) {
     return { open: () => openIn({ endpoints: cluster.endpoints, prefix }) };
   });
 
-  etcdLog('nothing that a process says makes it live, once it was taken for dead', async () => {
+  etcdLog('publishing a status does not revive an expired session', async () => {
     const etcd = { endpoints: cluster.endpoints, prefix: 'said' };
     const admin = new EtcdAdmin(etcd);
     const [one, other] = [
@@ -33,7 +33,7 @@ if (ETCD_VERSION === undefined) {
     const { process } = one.log;
     await one.log.say('before');
     for (let i = 1; i <= 5; i++) {
-      await until('it lives', () => one.seen.lapses === i - 1 && other.seen.alive.has(process));
+      await until('it is alive', () => one.seen.lapses === i - 1 && other.seen.alive.has(process));
       const deleted = admin.deleteAll('said/log/live/');
       const code = await one.log.say(`${i}`).then(
         () => 'said',
@@ -41,8 +41,8 @@ if (ETCD_VERSION === undefined) {
       );
       assert.ok(['said', 'ERR_SESSION_EXPIRED'].includes(code), code);
       await deleted;
-      await until('it lives again', () => one.seen.lapses === i && one.seen.alive.has(process));
-      // Of the present life, as the processes that append are asked.
+      await until('it rejoins', () => one.seen.lapses === i && one.seen.alive.has(process));
+      // An append succeeds only in the current session, so this waits for the new session.
       await appendText(one.log, 'x');
     }
     assert.equal([one.seen.lapses, ...one.seen.offences, ...other.seen.offences], [5]);
@@ -50,7 +50,7 @@ if (ETCD_VERSION === undefined) {
     await Promise.all([one.log.close(), other.log.close()]);
   });
 
-  etcdLog('a log may begin above 0, as one does that has come from elsewhere', async () => {
+  etcdLog('a log may start above position 0, as a migrated log does', async () => {
     const admin = new EtcdAdmin({ endpoints: cluster.endpoints });
     await admin.put('moved/meta', JSON.stringify({ format: 1, ...SHAPE }));
     await admin.put('moved/log/base', '{"revision":0,"position":100,"batches":0}');

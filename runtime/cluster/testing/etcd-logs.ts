@@ -1,4 +1,4 @@
-/** Processes that share a log in a test's own etcd. */
+/** Opens processes that share a log in a test's etcd cluster. */
 import type { ClusterLog } from '../cluster-log.ts';
 import { joinCluster, openClusterLog } from '../etcd/etcd-log.ts';
 import type { EtcdOptions } from '../etcd/etcd-options.ts';

@@ -1,4 +1,4 @@
-/** What is refused when a log is opened, and what etcd refuses later: a code, a reason, nothing written. */
+/** Tests errors at open and later errors from etcd. Each has a code and a reason, and writes nothing. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -81,7 +81,7 @@ const WRONG: Readonly<Record<string, object>> = {
 };
 
 for (const [name, options] of Object.entries(WRONG)) {
-  refusals(`refuses ${name} before anything is sent`, () => {
+  refusals(`rejects ${name} before anything is sent`, () => {
     try {
       checkEtcdOptions({ ...RIGHT, ...options });
     } catch (error) {
@@ -104,13 +104,13 @@ function join(etcd: EtcdOptions, given: Partial<typeof SHAPE> = SHAPE): Promise<
   return joinCluster({ etcd, sessionTimeoutMs: 3000 }, { ...SHAPE, ...given }, given);
 }
 
-refusals('says that no server answers', async () => {
+refusals('reports that no server is reachable', async () => {
   const error = await refusal(join({ endpoints: ['127.0.0.1:1'], prefix: 'a', timeoutMs: 200 }));
   assert.is(error.code, 'ERR_CLUSTER');
   assert.match(error.message, /cannot be reached.*ECONNREFUSED.*127\.0\.0\.1:1/);
 });
 
-refusals('says that an endpoint is no etcd', async () => {
+refusals('reports that an endpoint is not etcd', async () => {
   const server = http.createServer((_, answer) => answer.end('hello'));
   const endpoint = await listening(server);
   const error = await refusal(join({ endpoints: [endpoint], prefix: 'a', timeoutMs: 1000 }));
@@ -120,11 +120,11 @@ refusals('says that an endpoint is no etcd', async () => {
   server.close();
 });
 
-refusals('refuses an etcd that is too old', async () => {
+refusals('rejects an etcd that is too old', async () => {
   for (const [version, code] of [
     ['3.3.27', 'ERR_UNSUPPORTED'],
     ['2.9.0', 'ERR_UNSUPPORTED'],
-    // Asked further.
+    // These versions pass the check, and the next request fails.
     ['3.4.0', 'ERR_CLUSTER'],
     ['4.0.0', 'ERR_CLUSTER'],
   ]) {
@@ -140,7 +140,7 @@ refusals('refuses an etcd that is too old', async () => {
   }
 });
 
-refusals('knows which versions may answer a read from an old state', async () => {
+refusals('knows which etcd versions may serve stale reads', async () => {
   const old = { '3.4.41': true, '3.4.42': false, '3.5.27': true, '3.5.28': false, '3.6.8': true };
   for (const [version, isOld] of Object.entries({ ...old, '3.6.9': false, '3.7.0': false })) {
     const member = await PlayedMember.start(() => replyTo(STATUS, { version }));
@@ -152,7 +152,7 @@ refusals('knows which versions may answer a read from an old state', async () =>
   }
 });
 
-test('refuses a prefix that has something else, and writes nothing', async () => {
+test('rejects a prefix that holds other data, and writes nothing', async () => {
   const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":3}' };
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
@@ -164,7 +164,7 @@ test('refuses a prefix that has something else, and writes nothing', async () =>
   }
 });
 
-test('refuses another shape than the log has, and tells it to a process that has not said any', async () => {
+test("rejects mismatched sizes, and uses the log's sizes if none are given", async () => {
   const etcd = { endpoints: cluster.endpoints, prefix: 'shape' };
   const { shape } = await join(etcd, { backpointers: 8 });
   assert.equal(shape, { ...SHAPE, backpointers: 8 });
@@ -177,13 +177,13 @@ test('refuses another shape than the log has, and tells it to a process that has
   assert.equal((await join(etcd, {})).shape, shape);
 });
 
-test('a log that is deleted ends, with a reason', async () => {
+test('a deleted log closes with an error', async () => {
   const { log, seen } = await opened({
     open: () => openIn({ endpoints: cluster.endpoints, prefix: 'gone' }),
   });
   await appendText(log, 'a');
   await admin.deleteAll('gone/');
-  await until('it has ended', () => seen.end !== undefined);
+  await until('it has closed', () => seen.end !== undefined);
   assert.is((seen.end as TangoError).code, 'ERR_CLUSTER');
   assert.is((await refusal(log.sync())).code, 'ERR_CLOSED');
   assert.equal(seen.offences, []);
@@ -217,14 +217,14 @@ async function fill(operator: EtcdAdmin): Promise<never> {
   for (;;) await operator.put('other', 'x'.repeat(2 ** 20));
 }
 
-test('etcd reaches its quota: appends fail, and go on once there is room', async () => {
+test('appends fail at the etcd quota and resume once space is freed', async () => {
   const small = await EtcdCluster.start({ flags: ['--quota-backend-bytes', `${16 * 2 ** 20}`] });
   const operator = new EtcdAdmin({ endpoints: small.endpoints });
   const { log, seen } = await opened({
     open: () => openIn({ endpoints: small.endpoints, prefix: 'small' }),
   });
   await appendText(log, 'before');
-  // Another client fills it, or its own past would.
+  // Another client fills etcd here. The log's own history could do the same.
   const filled = await refusal(fill(operator));
   assert.match(filled.message, /database space exceeded/);
   const why = /compact it, defragment it, then disarm the alarm/;
@@ -243,14 +243,14 @@ test('etcd reaches its quota: appends fail, and go on once there is room', async
   await small.stop();
 });
 
-inLongRun(test)('what fills etcd is in the log or not, as its append says', async () => {
+inLongRun(test)('append results match the log when etcd reaches its quota', async () => {
   const small = await EtcdCluster.start({ flags: ['--quota-backend-bytes', `${16 * 2 ** 20}`] });
   const operator = new EtcdAdmin({ endpoints: small.endpoints });
   const { log, seen } = await opened({
     open: () => openIn({ endpoints: small.endpoints, prefix: 'small' }),
   });
   const appended = new Set<string>();
-  // Several at a time: etcd looks for room before it takes a change, and again once it has made it.
+  // Append concurrently, because etcd checks its quota both before and after it applies a change.
   const fills = Array.from({ length: 16 }, async (_, lane) => {
     for (let i = 0; ; i++) {
       const text = `${lane}:${i}`.padEnd(2 ** 17);
@@ -273,7 +273,7 @@ inLongRun(test)('what fills etcd is in the log or not, as its append says', asyn
   await small.stop();
 });
 
-test('users are enabled while a process is connected: it logs in, and goes on', async () => {
+test('a connected process logs in and continues when authentication is enabled', async () => {
   const open = await EtcdCluster.start({ flags: ['--bcrypt-cost', '4'] });
   const { endpoints } = open;
   const etcd = { endpoints, prefix: 'mine', user: 'me', password: 'secret' };
@@ -290,7 +290,7 @@ test('users are enabled while a process is connected: it logs in, and goes on', 
 });
 
 inLongRun(test)(
-  'certificates and users: lets clients in that have both, and says what is wrong with others',
+  'accepts a valid certificate and user, and explains why others are rejected',
   async () => {
     const [ours, others] = ['ours', 'others'].map((name) => new Authority(folder, name));
     const [server, client, stranger] = [
@@ -319,7 +319,7 @@ inLongRun(test)(
       [stranger, /certificate|unknown ca/],
       [ours.sign('expired', 0), /certificate/],
       [{ password: 'guess' }, /invalid user ID or password/],
-      // The name in its certificate is that of no user.
+      // The certificate's common name is not a user.
       [{ user: undefined, password: undefined }, /permission denied|user name not found/],
       [{ prefix: 'theirs' }, /permission denied/],
     ];

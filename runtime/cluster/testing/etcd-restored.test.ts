@@ -1,4 +1,7 @@
-/** Etcd is put back to an earlier state. Processes that have seen more of the log may not go on with it. */
+/**
+ * When etcd is restored to an earlier state, processes that have seen later entries must stop using the
+ * log.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -11,7 +14,7 @@ import { openIn, SHAPE } from './etcd-logs.ts';
 import { Link } from './link.ts';
 
 const WAIT_MS = 60_000;
-/** No session ends meanwhile. */
+/** Long enough that no session expires during a test. */
 const LONG_MS = 60_000;
 const restored = suite('an etcd that was restored');
 
@@ -31,7 +34,7 @@ function textsOf({ seen }: Opened): string[] {
 }
 
 async function endOf({ log, seen }: Opened): Promise<string> {
-  await until('its log has ended', () => seen.end !== undefined);
+  await until('its log has closed', () => seen.end !== undefined);
   assert.equal(seen.offences, []);
   assert.is(await codeOf(log.sync()), 'ERR_CLOSED');
   const { code, message } = seen.end as TangoError;
@@ -65,7 +68,7 @@ if (ETCD_VERSION === undefined) {
   restored.after(() => cluster.stop());
 }
 
-test('ends the logs of processes that have seen more, and takes nothing from them', async () => {
+test('closes processes that have seen lost entries, and rejects their writes', async () => {
   const one = await open();
   await appendText(one.log, 'before');
   await cluster.save();
@@ -87,11 +90,11 @@ test('ends the logs of processes that have seen more, and takes nothing from the
 
 for (const count of [1, 3]) {
   inLongRun(test)(
-    `a process that was cut off notices it after ${count} other batches, too`,
+    `a disconnected process detects the restore after ${count} new batches`,
     async () => {
       await cluster.save();
       const link = await Link.to(cluster.endpoints[0]);
-      // What follows is the same each time, down to the revisions of etcd.
+      // Both writes take the same steps, so that even etcd's revisions match.
       const write = async (text: string, count: number): Promise<Opened> => {
         const writer = await open();
         for (let i = 0; i < count; i++) await appendText(writer.log, text);
@@ -111,7 +114,7 @@ for (const count of [1, 3]) {
   );
 }
 
-test('processes go on if nothing that they have seen is lost', async () => {
+test('processes continue if nothing that they have seen is lost', async () => {
   const one = await open();
   await appendText(one.log, 'before');
   await cluster.save();
@@ -120,7 +123,7 @@ test('processes go on if nothing that they have seen is lost', async () => {
   assert.equal([textsOf(one), one.seen.end, one.seen.lapses], [['before', 'after'], undefined, 0]);
 });
 
-inLongRun(test)('a log that is being copied there is not taken for whole', async () => {
+inLongRun(test)('a copy interrupted by a restore is not treated as complete', async () => {
   const endpoints = { endpoints: cluster.endpoints, prefix };
   const copied = copyLog(endpoints, 'name', async (copy) => {
     await copy.append(1, Buffer.from('a'));

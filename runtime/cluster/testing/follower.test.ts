@@ -1,4 +1,4 @@
-/** Watches of etcd have skipped events without a word: a follower has to see that, and read them. */
+/** etcd watches can silently skip events. A follower must detect the gap and read the missing events. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { until } from '../../../shared-memory/testing/within.ts';
@@ -15,7 +15,7 @@ import { Recorder } from './recorder.ts';
 
 const follower = suite('follower');
 
-/** Its watches miss what comes at some revisions. */
+/** A client whose watches drop the events at chosen revisions. */
 class LossyClient extends EtcdClient {
   misses = (_revision: number): boolean => false;
 
@@ -81,11 +81,11 @@ async function waitsForListener(): Promise<void> {
 if (ETCD_VERSION === undefined) {
   follower('needs an etcd', () => {});
 } else {
-  follower('sees that a watch has missed batches and trims', () =>
+  follower('detects that a watch has missed batches and trims', () =>
     missesSome((one) => one % 5 === 0),
   );
   follower('reads no more of a long log than its listener takes', waitsForListener);
-  follower('sees that a watch tells nothing any more', () => missesSome(() => true));
+  follower('detects that a watch has stopped delivering events', () => missesSome(() => true));
 }
 
 follower.run();

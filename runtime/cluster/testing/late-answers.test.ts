@@ -1,4 +1,4 @@
-/** Etcd does what it is asked, but the caller hears of it late, or never. */
+/** Tests requests that etcd executes but whose replies arrive late or never. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -16,7 +16,7 @@ import { EtcdAdmin } from './etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
 
-/** No lease ends by itself in what these tests take. */
+/** Long enough that no lease expires during these tests. */
 const SESSION_MS = 20_000;
 const { call } = GrpcConnection.prototype;
 const late = suite('late answers of etcd');
@@ -25,11 +25,11 @@ let cluster: EtcdCluster;
 let admin: EtcdAdmin;
 let prefix = '';
 let prefixes = 0;
-/** Etcd has done what `request` says; if this throws, the caller does not hear of it. */
+/** Called after etcd has executed `request`. If it throws, the reply is lost. */
 let answered: (path: string, request: Buffer, options: CallOptions) => Promise<void> | void;
 
 function losesFirstAnswers(): typeof answered {
-  // Every attempt of a call has the same bytes.
+  // All attempts of a call share one buffer.
   const asked = new WeakSet<Buffer>();
   return (_path, request) => {
     if (asked.has(request)) return;
@@ -42,7 +42,7 @@ function lost(): EtcdFailure {
   return new EtcdFailure('unknown', 'the answer is lost');
 }
 
-/** `live`: the key by which the others see that the process lives. */
+/** Opens a process. `live` is the key that shows other processes that it is alive. */
 async function openOne(): Promise<Opened & { readonly live: string }> {
   const etcd = { endpoints: cluster.endpoints, prefix, timeoutMs: 1000 };
   const one = await opened({ open: () => openIn(etcd, SESSION_MS) });
@@ -70,12 +70,12 @@ if (ETCD_VERSION === undefined) {
     admin.close();
     await cluster.stop();
   });
-  // The short run has it where all answers come: in etcd-log.test.ts.
+  // The short run tests the contract only without lost replies, in etcd-log.test.ts.
   if (IS_LONG) {
     testContract(late, () => ({ open: () => openIn({ endpoints: cluster.endpoints, prefix }) }));
   }
 
-  late('an etcd that is slow has time to answer before it is asked again', async () => {
+  late('a slow etcd gets enough time to reply before a retry', async () => {
     const slowMs = 600;
     const given: number[] = [];
     answered = async (_path, _request, { timeoutMs }) => {
@@ -88,7 +88,7 @@ if (ETCD_VERSION === undefined) {
     assert.ok(given[1] > slowMs, `${given}`);
   });
 
-  late('a user who may not compact is told of it, once, and trims all the same', async () => {
+  late('a user who may not compact gets one warning and can still trim', async () => {
     const { log, seen } = await openOne();
     const warnings: string[] = [];
     const hear = (warning: Error & { code?: string }): void =>
@@ -112,13 +112,13 @@ if (ETCD_VERSION === undefined) {
     await log.close();
   });
 
-  late('a process that was taken for dead is taken back by the lease that it has', async () => {
+  late('a process whose session expired rejoins with a single new lease', async () => {
     const { log, seen, live } = await openOne();
     const claims = new Set<Buffer>();
     let leases = 0;
     answered = (path, request) => {
       if (path === LEASE_GRANT.path) leases++;
-      // However often it is asked, it never hears of the first claim.
+      // Lose the reply to every attempt of the first claim.
       if (request.includes(live) && claims.add(request).size === 1) throw lost();
     };
     await admin.deleteAll(`${prefix}/log/live/`);
@@ -133,7 +133,7 @@ if (ETCD_VERSION === undefined) {
     await log.close();
   });
 
-  late('a process that is closed while its next life begins lives no more', async () => {
+  late('a process that closes while it rejoins does not stay registered', async () => {
     const { log, live } = await openOne();
     let closed: Promise<void> | undefined;
     answered = (_path, request) => {
@@ -142,13 +142,13 @@ if (ETCD_VERSION === undefined) {
       return closed;
     };
     await admin.deleteAll(`${prefix}/log/live/`);
-    await until('its next life has begun', () => closed !== undefined);
+    await until('it has started to rejoin', () => closed !== undefined);
     await closed;
     answered = () => {};
     assert.equal(await admin.keys(`${prefix}/log/live/`), []);
   });
 
-  late('a process whose log has ended meanwhile begins no other life', async () => {
+  late('a process does not rejoin a log that was deleted meanwhile', async () => {
     const given = { endpoints: cluster.endpoints, prefix };
     const etcd = checkEtcdOptions(given);
     const { process } = await joinCluster({ etcd: given, sessionTimeoutMs: SESSION_MS }, SHAPE);
@@ -164,7 +164,7 @@ if (ETCD_VERSION === undefined) {
       lapsed: () => told.push('lapsed'),
     });
     membership.ended(await membership.since(1000));
-    await until('its life has ended', () => told.length > 0);
+    await until('its session has ended', () => told.length > 0);
     await membership.leave(new Error('closed'));
     assert.equal([told, await admin.keys(`${prefix}/log/live/`)], [['ending'], []]);
     client.close();

@@ -1,4 +1,4 @@
-/** A network between a test and a server of its own: it may drop everything, break, or deliver late. */
+/** A TCP proxy between a test and its server that can drop data, break connections or delay requests. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 interface Held {
@@ -10,7 +10,7 @@ export class Link {
   readonly #server: Server;
   readonly #port: number;
   readonly #sockets = new Set<Socket>();
-  /** What was sent to the server and has not arrived. */
+  /** Data sent to the server that has not been delivered yet. */
   #held: Held[] = [];
   #isHolding = false;
   #isCut = false;
@@ -21,7 +21,7 @@ export class Link {
     this.#server = createServer((near) => this.#join(near));
   }
 
-  /** `target`: an URL on this machine. */
+  /** Starts a proxy to `target`, a URL on this machine. */
   static async to(target: string): Promise<Link> {
     const link = new Link(target);
     await new Promise<void>((resolve) => link.#server.listen(0, '127.0.0.1', resolve));
@@ -30,23 +30,23 @@ export class Link {
     return link;
   }
 
-  /** Nothing goes through any more, in either direction, and neither end is told. */
+  /** Silently drops all data in both directions. */
   cut(): void {
     this.#isCut = true;
   }
 
-  /** A client that connects from now on gets through; the old connections are gone. */
+  /** Closes the existing connections and forwards data on new ones. */
   mend(): void {
     this.#isCut = false;
     this.break();
   }
 
-  /** All connections end. */
+  /** Closes all connections. */
   break(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** What is sent to the server from now on is on its way. */
+  /** Holds back all data sent to the server from now on. */
   hold(): void {
     this.#isHolding = true;
   }
@@ -55,14 +55,14 @@ export class Link {
     return Buffer.concat(this.#held.map(({ bytes }) => bytes)).includes(text);
   }
 
-  /** What is on its way stays so, for its sender the connection is gone, and new ones are fine. */
+  /** Closes the client side of all connections but retains the held data. New connections work normally. */
   strand(): void {
     this.#isHolding = false;
     for (const { to } of this.#held) this.#sockets.delete(to);
     this.break();
   }
 
-  /** What was on its way arrives. */
+  /** Delivers the held data to the server. */
   async deliver(): Promise<void> {
     const held = this.#held;
     this.#held = [];
@@ -85,7 +85,7 @@ export class Link {
       this.#sockets.add(from);
       from.on('error', () => {});
       from.on('close', () => {
-        // Unless it was stranded.
+        // A stranded server-side socket stays open.
         if (this.#sockets.has(to)) to.destroy();
         this.#sockets.delete(from);
       });

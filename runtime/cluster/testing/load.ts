@@ -1,7 +1,4 @@
-/**
- * Appends from several processes at once, for as long as something happens to them, and checks what became
- * of it.
- */
+/** Appends continuously from several processes while a test injects faults, and checks the results. */
 import * as assert from 'uvu/assert';
 import type { Opened } from './cluster-contract.ts';
 import { Recorder } from './recorder.ts';
@@ -27,15 +24,13 @@ export class Load {
     return [...this.#outcomes.values()].filter((outcome) => typeof outcome === 'number').length;
   }
 
-  /** After what is under way. */
+  /** Stops appending and waits for the appends in progress. */
   async end(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#writers);
   }
 
-  /**
-   * Some may have taken too long on a busy machine; nothing else goes wrong while the log has its members.
-   */
+  /** Checks that the only errors were timeouts, which a busy machine can cause. */
   checkErrors(): void {
     assert.equal(
       [...this.errors].filter((code) => code !== 'ERR_TIMEOUT'),
@@ -43,7 +38,7 @@ export class Load {
     );
   }
 
-  /** Every process has seen the same, with each append exactly as often as its writer was told. */
+  /** Checks that all processes saw the same log, and that it matches the result of each append. */
   async check(): Promise<void> {
     await Promise.all(this.#all.map(({ log }) => log.sync()));
     for (const { seen } of this.#all) {
@@ -69,7 +64,7 @@ export class Load {
         this.#outcomes.set(text, await log.append(1 + (i % 3), Buffer.from(text), {}));
       } catch (error) {
         const { code } = error as { code: string };
-        // A test that fails does not end it.
+        // A failed test closes the log without calling end().
         if (code === 'ERR_CLOSED') return;
         this.errors.add(code);
         this.#outcomes.set(text, code === 'ERR_TIMEOUT' ? 'unknown' : 'absent');

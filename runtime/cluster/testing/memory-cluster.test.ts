@@ -23,7 +23,7 @@ async function open(
   return all as (Opened & { log: MemoryLog })[];
 }
 
-memoryCluster('some appends end without a word, and half of them take effect', async () => {
+memoryCluster('some appends time out, and some of those still take effect', async () => {
   const cluster = new MemoryCluster({ random: new Random(SEED), lossRate: 0.3, delayMsMax: 0 });
   const all = await open(cluster, 2);
   const load = new Load(all);
@@ -38,7 +38,7 @@ memoryCluster('some appends end without a word, and half of them take effect', a
   await Promise.all(all.map(({ log }) => log.close()));
 });
 
-memoryCluster('a process that is cut off catches up, or passes what was trimmed', async () => {
+memoryCluster('a disconnected process catches up, or skips what was trimmed', async () => {
   const cluster = new MemoryCluster({ random: new Random(SEED), timeoutMs: 20 });
   const [a, b] = await open(cluster, 2);
   a.log.cutOff();
@@ -57,7 +57,7 @@ memoryCluster('a process that is cut off catches up, or passes what was trimmed'
   await Promise.all([a.log.close(), b.log.close()]);
 });
 
-memoryCluster('a process is taken for dead: its appends fail, and it lives again', async () => {
+memoryCluster('a process whose session expires fails its appends and rejoins', async () => {
   const cluster = new MemoryCluster({ random: new Random(SEED), delayMsMax: 10 });
   const [a, b] = await open(cluster, 2);
   const load = new Load([a]);
@@ -69,27 +69,30 @@ memoryCluster('a process is taken for dead: its appends fail, and it lives again
   await load.end();
   await load.check();
   assert.ok([...load.errors].every((code) => code === 'ERR_SESSION_EXPIRED'));
-  await until('it lives for the other', () => b.seen.alive.has(a.log.process));
+  await until('the other process sees it alive', () => b.seen.alive.has(a.log.process));
   await Promise.all([a.log.close(), b.log.close()]);
 });
 
-memoryCluster('what a process has said is forgotten when it is taken for dead', async () => {
+memoryCluster("a process's status text is cleared when its session expires", async () => {
   const cluster = new MemoryCluster({ random: new Random(SEED), delayMsMax: 10 });
   const [a, b] = await open(cluster, 2);
   const heard = (): string | undefined => b.seen.alive.get(a.log.process);
   await a.log.say('before');
-  await until('it is heard', () => heard() === 'before');
+  await until('the status arrives', () => heard() === 'before');
   const late = a.log.say('late').catch(({ code }) => code);
   await a.log.lapse();
-  await until('it lives for the other', () => heard() !== 'before' && heard() !== undefined);
+  await until(
+    'the other process sees it alive',
+    () => heard() !== 'before' && heard() !== undefined,
+  );
   assert.is(await late, 'ERR_SESSION_EXPIRED');
   assert.is(heard(), '');
   await a.log.say('after');
-  await until('it is heard', () => heard() === 'after');
+  await until('the status arrives', () => heard() === 'after');
   await Promise.all([a.log.close(), b.log.close()]);
 });
 
-memoryCluster('a process that is killed is seen to be dead when its session is over', async () => {
+memoryCluster('a killed process is reported dead when its session expires', async () => {
   const cluster = new MemoryCluster({ random: new Random(SEED), sessionTimeoutMs: 50 });
   const [a, b] = await open(cluster, 2);
   a.log.kill();
@@ -100,7 +103,7 @@ memoryCluster('a process that is killed is seen to be dead when its session is o
   await b.log.close();
 });
 
-memoryCluster('all of it at once, and every process sees one log', async () => {
+memoryCluster('all processes see one log under random faults', async () => {
   const random = new Random(SEED);
   const options = { random: random.fork('cluster'), lossRate: 0.05, timeoutMs: 30, delayMsMax: 1 };
   const cluster = new MemoryCluster(options);

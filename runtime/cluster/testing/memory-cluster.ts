@@ -1,7 +1,7 @@
 /**
- * A log that several "processes" of a test share in memory, with everything that may happen to one in a
- * cluster: what they are told and answered comes late, appends fail without a word on whether they took
- * effect, processes are cut off, taken for dead, and die. The seed decides, and time may be virtual.
+ * An in-memory cluster log that several simulated processes share. It reproduces the faults of a real
+ * cluster: events and replies are delayed, appends time out with an unknown outcome, and processes are
+ * disconnected, lose their session or die. The faults follow from the seed, and time may be virtual.
  *
  *     const cluster = new MemoryCluster({ random: new Random(7), lossRate: 0.1 });
  *     const [a, b] = [await cluster.open(), await cluster.open()];
@@ -44,7 +44,7 @@ export class MemoryCluster implements MemoryClusterState {
     };
   }
 
-  /** Another process, which has joined. */
+  /** Joins the cluster as a new process. */
   async open(): Promise<MemoryLog> {
     await this.delay();
     const log = new MemoryLog(this, this.#logs.size + 1);
@@ -53,7 +53,7 @@ export class MemoryCluster implements MemoryClusterState {
     return log;
   }
 
-  /** The log is deleted: it ends for every process. */
+  /** Deletes the log, which ends it for every process. */
   destroy(): void {
     const error = new TangoError('ERR_CLUSTER', 'the log was deleted');
     this.#happens({ kind: 'ended', error });

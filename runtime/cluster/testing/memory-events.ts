@@ -1,4 +1,4 @@
-/** What the processes of a MemoryCluster share. */
+/** The options and state that the processes of a MemoryCluster share. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape, OwnBatch } from '../cluster-log.ts';
@@ -6,17 +6,17 @@ import type { ClusterShape, OwnBatch } from '../cluster-log.ts';
 export interface MemoryClusterOptions {
   readonly random: Random;
   readonly shape?: ClusterShape;
-  /** Of each message, in either direction; default 2. */
+  /** The maximum delay of a message in either direction. Defaults to 2. */
   readonly delayMsMax?: number;
-  /** The share of appends that end with ERR_TIMEOUT. Half of these are in the log in the end. Default 0. */
+  /** The fraction of appends that fail with ERR_TIMEOUT. Half of them still take effect. Defaults to 0. */
   readonly lossRate?: number;
   readonly batchBytesMax?: number;
   readonly sessionTimeoutMs?: number;
-  /** An operation of a process that is cut off fails after at most so long; default 1000. */
+  /** The maximum time until an operation of a disconnected process fails. Defaults to 1000. */
   readonly timeoutMs?: number;
-  /** Like setTimeout, which is the default. */
+  /** The timer function. Defaults to setTimeout. */
   readonly later?: (callback: () => void, ms: number) => unknown;
-  /** Default: monotonicMs(). */
+  /** The clock. Defaults to monotonicMs(). */
   readonly nowMs?: () => number;
 }
 
@@ -36,17 +36,17 @@ export type ClusterEvent =
 
 export interface MemoryClusterState {
   readonly options: Required<MemoryClusterOptions>;
-  /** Everything that happened, in its order: each process is told one after the other. */
+  /** All events so far. Each process receives them in this order. */
   readonly events: readonly ClusterEvent[];
-  /** Those that are not trimmed. */
+  /** The batches that are not trimmed. */
   readonly batches: readonly Batch[];
   readonly base: Position;
   readonly alive: ReadonlyMap<number, string>;
   append(batch: Omit<Batch, 'position'>): Position;
-  /** As far as whole batches allow. */
+  /** Trims the batches that lie entirely below `position`. */
   trim(position: Position): void;
   setAlive(process: number, isAlive: boolean): void;
   say(process: number, text: string): void;
-  /** For as long as a message is under way. */
+  /** Resolves after a random message delay. */
   delay(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** One process of a MemoryCluster, and what may happen to it. */
+/** One process of a MemoryCluster, with methods that inject faults. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterListener, ClusterLog, ClusterShape, OwnBatch } from '../cluster-log.ts';
@@ -9,7 +9,7 @@ interface Pending {
   readonly isDone: () => boolean;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
-  /** Whether it is over with the life in which it was begun. */
+  /** Whether the operation is an append, which fails when its session ends. */
   readonly isAppend: boolean;
 }
 
@@ -19,7 +19,7 @@ export class MemoryLog implements ClusterLog {
   readonly process: number;
   readonly #cluster: MemoryClusterState;
   #listener: ClusterListener | undefined;
-  /** Of the cluster's events, how many this process was told. */
+  /** The number of cluster events delivered to this process. */
   #told = 0;
   #position: Position = 0;
   #state: 'open' | 'closing' | 'gone' = 'open';
@@ -28,7 +28,7 @@ export class MemoryLog implements ClusterLog {
   #isReviving = false;
   #leaseUntilMs = 0;
   #base: Position = 0;
-  /** Counts; an append of an earlier one takes no effect. */
+  /** The session number. An append from an earlier session has no effect. */
   #life = 1;
   readonly #pending = new Set<Pending>();
   #end: Error | undefined;
@@ -73,9 +73,9 @@ export class MemoryLog implements ClusterLog {
     let position: Position | undefined;
     const send = async (): Promise<void> => {
       await this.#cluster.delay();
-      // Also until the others have taken it back, if it began since.
+      // An append from a new session also waits until the process is registered as alive again.
       const getsThere = (): boolean => !this.#isCutOff && (this.#isAlive || life !== this.#life);
-      // What has been waited for may be over again by the time that one goes on.
+      // Loop, because the condition may be false again by the time this code resumes.
       while (!getsThere()) await this.#wait(getsThere, false);
       if (life === this.#life && this.#state !== 'gone') position = this.#cluster.append(batch);
     };
@@ -117,18 +117,18 @@ export class MemoryLog implements ClusterLog {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
     const areAppended = (): boolean => ![...this.#pending].some(({ isAppend }) => isAppend);
-    // If the log has ended, so have they.
+    // If the log has ended, the appends have already failed.
     await this.#wait(areAppended, false).catch(() => {});
     this.kill();
     this.#cluster.setAlive(this.process, false);
   }
 
-  /** As by `kill -9`: the others learn of it when its session is over. */
+  /** Simulates `kill -9`. The other processes find out when the session expires. */
   kill(): void {
     this.#state = 'gone';
   }
 
-  /** Nothing goes there or comes from there. */
+  /** Disconnects the process from the cluster in both directions. */
   cutOff(): void {
     this.#isCutOff = true;
     const { later, timeoutMs } = this.#cluster.options;
@@ -141,7 +141,7 @@ export class MemoryLog implements ClusterLog {
     later(giveUp, timeoutMs);
   }
 
-  /** What was trimmed meanwhile is passed. */
+  /** Reconnects the process. It skips batches that were trimmed in the meantime. */
   reconnect(): void {
     this.#isCutOff = false;
     this.#pass();
@@ -149,13 +149,13 @@ export class MemoryLog implements ClusterLog {
     this.wake();
   }
 
-  /** The others take it for dead, although it lives. Resolves once it does so for them, too. */
+  /** Expires the session of this running process. Resolves once the process has rejoined. */
   async lapse(): Promise<void> {
     this.#cluster.setAlive(this.process, false);
     await this.#liveAgain();
   }
 
-  /** There is something to tell. */
+  /** Schedules the delivery of new cluster events. */
   wake(): void {
     if (this.#isAwake) return;
     this.#isAwake = true;
@@ -163,7 +163,7 @@ export class MemoryLog implements ClusterLog {
       this.#isAwake = false;
       if (this.#isCutOff || this.#state === 'gone' || this.#listener === undefined) return;
       const { events, options } = this.#cluster;
-      // Not always all of it at once.
+      // Deliver a random number of the pending events.
       const end = this.#told + 1 + options.random.below(events.length - this.#told + 1);
       while (this.#told < Math.min(end, events.length)) this.#hear(events[this.#told++]);
       this.#look();
@@ -185,7 +185,7 @@ export class MemoryLog implements ClusterLog {
   }
 
   #tell(batch: Batch): void {
-    // Passed already.
+    // The process has already skipped this batch.
     if (batch.position < this.#position) return;
     const own = batch.process === this.process ? batch.own : undefined;
     this.#listener!.batch(batch.position, batch.entries, batch.bytes, own);
@@ -198,7 +198,7 @@ export class MemoryLog implements ClusterLog {
     this.#listener!.trimmed(position);
   }
 
-  /** What was trimmed before this process has seen it. */
+  /** Skips the batches that were trimmed before this process received them. */
   #pass(): void {
     const { base } = this.#cluster;
     if (base <= this.#position) return;
@@ -216,7 +216,7 @@ export class MemoryLog implements ClusterLog {
     this.#inBackground(() => this.#renew(), this.#cluster.options.sessionTimeoutMs / RENEWALS);
   }
 
-  /** The others see that it lives, for the time of a session. */
+  /** Renews the lease for one session timeout. */
   #beSeen(): void {
     const { nowMs, sessionTimeoutMs } = this.#cluster.options;
     this.#leaseUntilMs = nowMs() + sessionTimeoutMs;
@@ -252,7 +252,7 @@ export class MemoryLog implements ClusterLog {
     await this.#wait(() => !this.#isCutOff, false);
   }
 
-  /** Until everything was told that has happened by now. */
+  /** Resolves once all events up to now have been delivered. */
   #catchUp(): Promise<void> {
     const { length } = this.#cluster.events;
     return this.#wait(() => this.#told >= length, false);
@@ -266,7 +266,7 @@ export class MemoryLog implements ClusterLog {
     );
   }
 
-  /** Whether anything that a caller waits for has happened. */
+  /** Resolves the pending operations whose condition now holds. */
   #look(): void {
     for (const one of this.#pending) {
       if (!one.isDone()) continue;

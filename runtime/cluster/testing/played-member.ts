@@ -1,11 +1,11 @@
-/** A member of an etcd cluster that a test plays: it answers as the test says. */
+/** A fake etcd member whose replies the test supplies. */
 import http2 from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import type { Method } from '../etcd/etcd-messages.ts';
 import { encode, type Fields, type MessageGiven } from '../etcd/protobuf.ts';
 
 export interface Reply {
-  /** Of gRPC; default 0: OK. */
+  /** The gRPC status code. Defaults to 0 (OK). */
   readonly status?: number;
   readonly text?: string;
   readonly message?: Buffer;
@@ -20,7 +20,7 @@ export function replyTo<Answer extends Fields>(
 
 export class PlayedMember {
   readonly url: string;
-  /** The calls so far. */
+  /** The method paths of the calls received so far. */
   readonly paths: string[];
   readonly #server: http2.Http2Server;
 
@@ -30,7 +30,7 @@ export class PlayedMember {
     this.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
-  /** `token`: that of the call, if it has one. */
+  /** Starts the server. `reply` receives each call's path and its authentication token, if any. */
   static async start(
     reply: (path: string, token: string | undefined) => Reply,
   ): Promise<PlayedMember> {
@@ -42,7 +42,7 @@ export class PlayedMember {
       const trailers = { 'grpc-status': `${status}`, 'grpc-message': text };
       stream.on('error', () => {});
       stream.on('wantTrailers', () => stream.sendTrailers(trailers));
-      // As a member does, it answers once it has the whole request.
+      // Like a real member, reply only after the whole request has arrived.
       stream.resume().on('end', () => {
         stream.respond({ ':status': 200 }, { waitForTrailers: true });
         const head = Buffer.alloc(5);

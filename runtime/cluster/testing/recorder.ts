@@ -1,4 +1,4 @@
-/** A listener that remembers what it was told, and notices what no listener may be told. */
+/** A ClusterListener that records its notifications and detects those that violate the contract. */
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterListener, OwnBatch } from '../cluster-log.ts';
 
@@ -15,15 +15,15 @@ export class Recorder implements ClusterListener {
   livesUntilMs = 0;
   lapses = 0;
   raisedLimit: number | undefined;
-  /** Where the log begins, as it was told last. */
+  /** The most recently reported start of the log. */
   base: Position = 0;
   end: Error | undefined;
-  /** What was told against the rules: empty, or a mistake. */
+  /** The contract violations detected. A correct log leaves this empty. */
   readonly offences: string[] = [];
   readonly #passed: [Position, Position][] = [];
   #next: Position;
 
-  /** `next`: of the first batch that it has to be told. */
+  /** @param next The expected position of the first batch. */
   constructor(next: Position = 0) {
     this.#next = next;
   }
@@ -75,7 +75,7 @@ export class Recorder implements ClusterListener {
     this.end = error;
   }
 
-  /** What both have seen, or should have. */
+  /** Returns each recorder's batches in the range that both have covered. The two lists must be equal. */
   static common(one: Recorder, other: Recorder): [readonly string[], readonly string[]] {
     const end = Math.min(one.#next, other.#next);
     const isCommon = ({ position }: RecordedBatch): boolean =>

@@ -6,14 +6,14 @@ import { CheckpointRequests } from './checkpoint-requests.ts';
 
 const requests = suite('requests for checkpoints');
 
-/** Of a log with so many positions, in which there is no other thread. */
+/** Creates the checkpoint requests of the only thread of a log with `tail` positions. */
 function requestsOf(tail: number): [CheckpointRequests, ask: (position: number) => void] {
   const client = clientOfLog(tail);
   const one = new CheckpointRequests(client, new EntryLoader(client), true);
   return [one, (position) => client.memory.views.ask(position)];
 }
 
-requests('a request is due once, whether it can be met or not', () => {
+requests('a request is due only once, even if it cannot be met', () => {
   const [one, ask] = requestsOf(0);
   assert.not(one.isDue);
   ask(100);
@@ -26,7 +26,7 @@ requests('a request is due once, whether it can be met or not', () => {
   assert.not(one.isDue, 'another thread was faster');
 });
 
-requests('a thread that is alone waits for no other', () => {
+requests('the only thread of a log does not wait', () => {
   const [one] = requestsOf(1_000_000);
   assert.ok(one.wait(0).next().done);
 });

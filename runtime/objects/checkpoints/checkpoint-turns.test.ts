@@ -1,4 +1,4 @@
-/** Which process may write a checkpoint, by what the log and the cluster have told. */
+/** Tests which process may write a checkpoint, based on the log's marks and the cluster's membership. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Survivors } from '../../../shared-memory/process-table.ts';
@@ -18,7 +18,7 @@ const [OWN, OTHER, THIRD] = [1, 2, 3].map((process) => firstIncarnation(process)
 
 interface World {
   readonly turns: CheckpointTurns;
-  /** With what each of them says of its threads. */
+  /** Sets the live processes, each with the surviving threads that it reports. */
   readonly live: (processes: ReadonlyMap<number, Survivors | undefined>) => void;
   ms: number;
 }
@@ -38,7 +38,7 @@ function world(): World {
   return Object.assign(state, { turns: made, live });
 }
 
-turns('the first mark has the turn, and others do not take it', () => {
+turns('the first mark wins the turn, and later marks do not extend it', () => {
   const all = world();
   all.turns.marked(OTHER, 10);
   all.ms = SESSION_MS - 1;
@@ -48,7 +48,7 @@ turns('the first mark has the turn, and others do not take it', () => {
   assert.not(all.turns.isElsewhere);
 });
 
-turns('a turn lasts as long as its writer says that it still writes', () => {
+turns('a turn lasts while its writer reports progress', () => {
   const all = world();
   all.turns.marked(OTHER, 10);
   for (let i = 1; i < 100; i++) {
@@ -62,7 +62,7 @@ turns('a turn lasts as long as its writer says that it still writes', () => {
   assert.not(all.turns.isElsewhere);
 });
 
-turns('a turn ends with its thread, and with its process', () => {
+turns('a turn ends when its thread or its process exits', () => {
   const all = world();
   all.turns.marked(OTHER, 10);
   all.live(new Map([[2, { upTo: OTHER, living: [[OTHER, 0]] }]]));
@@ -73,7 +73,7 @@ turns('a turn ends with its thread, and with its process', () => {
   assert.not(all.turns.isElsewhere);
 });
 
-turns('a turn ends with its own checkpoint', () => {
+turns('a turn ends when its checkpoint is written', () => {
   const all = world();
   all.turns.marked(OTHER, 10);
   all.turns.checkpointed(5);

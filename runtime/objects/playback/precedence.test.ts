@@ -12,13 +12,15 @@ interface Two {
   readonly loser: Precedence;
   readonly other: Precedence;
   readonly views: ViewTable;
-  /** Lets the other thread make way. Returns at how many looks it found that it had to wait. */
+  /** Makes the other thread yield, calling `each` after every pause. Returns the number of pauses. */
   looks(each?: () => void): number;
-  /** Something is appended. */
+  /** Advances the tail by `count` positions. */
   append(count?: number): void;
 }
 
-/** Two threads, both of which have changed the object of stream 7, and a clock that pauses move on. */
+/**
+ * Creates two threads that have both changed the object of stream 7, and a clock that only pauses advance.
+ */
 function two(): Two {
   const client = clientOfLog(0);
   let now = 0;
@@ -62,7 +64,7 @@ function two(): Two {
 }
 
 precedence(
-  'a transaction that has lost twice goes first, and its thread goes on for a moment',
+  'a transaction that loses twice gets priority, which lasts briefly after it commits',
   () => {
     const { loser, other, looks, append } = two();
     loser.hasLost(1, 7);
@@ -80,7 +82,7 @@ precedence(
   },
 );
 
-precedence('a turn ends as soon as its thread has nothing to do', () => {
+precedence('priority ends as soon as its thread is idle', () => {
   const { loser, looks } = two();
   loser.hasLost(2, 7);
   loser.hasWon();
@@ -98,7 +100,7 @@ precedence('a turn ends as soon as its thread has nothing to do', () => {
   );
 });
 
-precedence('a thread that is far behind goes first after one loss, or if others are faster', () => {
+precedence('a lagging thread gets priority after one loss, or if it cannot catch up', () => {
   const { loser, other, append } = two();
   append(1000);
   loser.hasPlayed(1001);
@@ -114,7 +116,7 @@ precedence('a thread that is far behind goes first after one loss, or if others 
 });
 
 precedence(
-  'only threads that change the same object wait, until the transaction has lost often',
+  'only writers of the same object yield, until the transaction has lost repeatedly',
   () => {
     const { loser, other } = two();
     loser.hasLost(2, 8);
@@ -127,7 +129,7 @@ precedence(
   },
 );
 
-precedence('no thread waits for a dead one, or for ever', () => {
+precedence('no thread waits forever, or for a dead thread', () => {
   const { loser, other, looks, views } = two();
   for (const [conflicts, most] of [
     [2, 1000],
@@ -145,19 +147,16 @@ precedence('no thread waits for a dead one, or for ever', () => {
   assert.is(views.owner(Right.PRECEDENCE), 2, 'another thread takes its place');
 });
 
-precedence(
-  'a thread that catches up holds up each change for a moment, and not again in vain',
-  () => {
-    const { loser, looks } = two();
-    loser.askToCatchUp();
-    const all = Array.from({ length: 21 }, () => looks());
-    const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
-    assert.ok(isShort && all[20] === 0, `looks: ${all}`);
-    loser.end();
-  },
-);
+precedence('a thread that catches up delays each change briefly, a limited number of times', () => {
+  const { loser, looks } = two();
+  loser.askToCatchUp();
+  const all = Array.from({ length: 21 }, () => looks());
+  const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
+  assert.ok(isShort && all[20] === 0, `looks: ${all}`);
+  loser.end();
+});
 
-precedence('a thread with a long backlog slows the others down, and does not stop them', () => {
+precedence('a thread with a long backlog slows other threads but does not stop them', () => {
   const { loser, looks, append } = two();
   append(20_000);
   for (const ask of [() => loser.hasPlayed(20_000), () => loser.hasLost(1, ANY_STREAM)]) {
@@ -168,7 +167,7 @@ precedence('a thread with a long backlog slows the others down, and does not sto
   }
 });
 
-precedence('a transaction that keeps losing goes first once its thread has caught up', () => {
+precedence('a repeatedly losing transaction gets priority once it has caught up', () => {
   const { loser, looks, append } = two();
   append(20_000);
   loser.hasLost(2, 7);

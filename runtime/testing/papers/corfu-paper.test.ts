@@ -1,6 +1,6 @@
 /**
- * What the CORFU paper states, case by case, on the production classes in the simulator. The world
- * is calm unless a test says otherwise: a message takes 0.01 ms of virtual time.
+ * Checks the claims of the CORFU paper against the production classes in the simulator. Unless a test says
+ * otherwise, there are no faults and a message takes 0.01 ms of virtual time.
  */
 
 import { suite } from 'uvu';
@@ -56,12 +56,12 @@ function* ask(
   return yield* call({ to: unitActor(unit), type, epoch, position, value });
 }
 
-/** Asks a unit as Anne; returns the outcome. */
+/** Sends a request to a unit from client ANNE and returns the outcome. */
 function asked(log: SimulatedLog, unit: number, type: MessageType, request = {}): number {
   return log.ran(ANNE, () => ask(unit, type, request)).outcome;
 }
 
-/** Stages an entry of Anne's in a unit and returns its reference. */
+/** Stages an entry from client ANNE in a unit and returns its reference. */
 function staged(log: SimulatedLog, unit: number, position: Position, text: string): number {
   const client = log.clients[ANNE];
   const bytes = new TextEncoder().encode(text);
@@ -82,7 +82,7 @@ function staged(log: SimulatedLog, unit: number, position: Position, text: strin
   return offset >>> REFERENCE_SHIFT;
 }
 
-/** Begins an append and stops its client as soon as `reached`; it goes on after LONG_MS. */
+/** Starts an append, and stalls its client for LONG_MS as soon as `reached` returns true. */
 function stoppedAppend(
   log: SimulatedLog,
   client: number,
@@ -97,7 +97,7 @@ function stoppedAppend(
 
 const headHolds = (log: SimulatedLog, position = 0) => log.at(position)[0] !== 'unwritten';
 
-/** Grants what `choose` says instead of what is right; knows no streams. */
+/** A faulty sequencer that grants whatever position `choose` returns. It does not support streams. */
 class LyingSequencer implements Actor {
   readonly role = 'lying sequencer';
   readonly #log: () => SimulatedLog;
@@ -129,7 +129,7 @@ function lyingLog(
   return log;
 }
 
-/** Grants these, one after the other. */
+/** Returns a `choose` function that grants these positions in order. */
 function grants(...positions: Position[]): () => Position {
   return () => {
     const position = positions.shift();
@@ -139,7 +139,7 @@ function grants(...positions: Position[]): () => Position {
 }
 
 // protocol.md#epoch
-corfu('a unit refuses epochs at or below its sealed one and serves every higher one', () => {
+corfu('a unit rejects epochs at or below its sealed epoch and serves all higher ones', () => {
   const log = calmLog();
   asked(log, 0, UNIT_SEAL, { epoch: 3 });
   for (const type of [UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX]) {
@@ -161,7 +161,7 @@ corfu('a sealer waits for the write in progress, and the highest address counts 
   log.world.run({ untilMs: 20 });
   assert.is(slots.sealedEpoch(), 1);
   assert.is(change.outcome, undefined);
-  // The operation had looked at the epoch before the seal came.
+  // The write checked the epoch before the seal arrived.
   assert.is(slots.tryWrite(5, reference), OK);
   leave(threads, log.bystander);
   assert.is(log.value(change).epoch, 2);
@@ -171,7 +171,7 @@ corfu('a sealer waits for the write in progress, and the highest address counts 
 });
 
 // protocol.md#epoch
-corfu('a seal of the same epoch succeeds again, a seal of a lower one is refused', () => {
+corfu('a repeated seal succeeds, and a seal of a lower epoch is rejected', () => {
   const log = calmLog();
   asked(log, 0, UNIT_FILL, { position: 4 });
   for (let i = 0; i < 2; i++) {
@@ -195,7 +195,7 @@ corfu('a written page is never written again, with the same bytes or others', ()
 });
 
 // protocol.md#write-once
-corfu('junk refuses writes, reads as junk and takes no bytes', () => {
+corfu('junk rejects writes, reads as junk and uses no bytes', () => {
   const log = calmLog();
   const free = log.memory.unit(0).chunks.freeCount();
   for (let position = 0; position < 40; position++) asked(log, 0, UNIT_FILL, { position });
@@ -227,7 +227,7 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
   const send = (type: number, position: number, value = 0): void => {
     Object.assign(message, { type, position, value, epoch: 1, extraCount: 0 });
     unit.receive(message, context);
-    // No thread is in flight: what is trimmed is reclaimed at the next look.
+    // No thread is in flight, so the next timer reclaims the trimmed memory.
     while (timers.length > 0) unit.onTimer(timers.pop() ?? 0, context);
     if (outcome !== OK) assert.unreachable(`position ${position}: outcome ${outcome}`);
   };
@@ -239,7 +239,7 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
     staging.willPublish(offset, position);
     send(UNIT_WRITE, position, offset >>> REFERENCE_SHIFT);
     staging.settle(offset);
-    // One by one, and every now and then a whole prefix.
+    // Trim single positions, and occasionally a whole prefix.
     if (position >= 20) send(UNIT_TRIM, position - 20);
     if (position % 100 === 99) send(UNIT_TRIM_PREFIX, position - 10);
   }
@@ -268,7 +268,7 @@ corfu('a value on the head alone is not read before the chain is completed', () 
 });
 
 // protocol.md#token
-corfu('of two writers with one position exactly one has it, the other ends elsewhere', () => {
+corfu('of two writers granted one position, one wins and the other appends elsewhere', () => {
   const log = lyingLog(grants(0, 0, 1));
   const appends = [log.append(ANNE, 'a'), log.append(BERTA, 'b')];
   assert.equal(appends.map((one) => log.value(one)).sort(), [0, 1]);
@@ -278,11 +278,11 @@ corfu('of two writers with one position exactly one has it, the other ends elsew
   assert.is.not(first[0], second[0]);
 });
 
-/** Of four appends. */
+/** The number of batches, each of four appends. */
 const BATCHES = IS_LONG ? 2500 : 500;
 
 // protocol.md#token
-corfu(`${4 * BATCHES} appends with duplicate and missing tokens are all there, each once`, () => {
+corfu(`${4 * BATCHES} appends each land once despite duplicate and skipped tokens`, () => {
   const random = new Random(11);
   const choose = (tail: Position): Position => {
     if (random.chance(0.2)) return Math.max(0, tail - 1 - random.below(8));
@@ -308,7 +308,7 @@ corfu(`${4 * BATCHES} appends with duplicate and missing tokens are all there, e
 });
 
 // protocol.md#chain-order
-corfu('a writer that meets its own repaired value goes on and does not append again', () => {
+corfu('a writer that finds its own repaired value does not append again', () => {
   const world = new World({ seed: 1, faults: NO_FAULTS });
   const observer = new Observer(world);
   const log = new SimulatedLog(world, { replicas: 3, wrap: observer.wrap });
@@ -344,7 +344,7 @@ corfu('byte-identical payloads of two clients are two entries', () => {
 });
 
 // protocol.md#head-decides
-corfu('a filled position stays junk for ever, and its late writer appends elsewhere', () => {
+corfu('a filled position stays junk forever, and its late writer appends elsewhere', () => {
   const log = calmLog({ replicas: 3 });
   const append = stoppedAppend(log, ANNE, 'late', () => log.tail === 1);
   assert.is(log.ran(BERTA, (client) => fillPosition(client, 0)).kind, 'junk');
@@ -365,14 +365,14 @@ corfu('a fill that finds a value on the head completes it and returns it', () =>
 });
 
 // protocol.md#head-decides
-corfu('a filler and a writer that race leave one of the two on all replicas', () => {
+corfu("a race between filler and writer leaves the winner's value on all replicas", () => {
   const report = runSeeds({
     name: 'race',
     count: IS_LONG ? 1000 : 60,
     file: import.meta.url,
     run: (_seed, createWorld) => {
       const world = createWorld({ faults: { killable: [] } });
-      // Room for the tokens of requests that are repeated while their client or the sequencer stalls.
+      // Allow for the extra tokens of requests that are retried while the client or sequencer stalls.
       const slots = 1024;
       const log = new SimulatedLog(world, { replicas: 3, slots, times: { operationMs: 60_000 } });
       const append = log.append(ANNE, 'value');
@@ -393,7 +393,7 @@ corfu('junk on the head alone is completed by the next reader, which reads junk'
   const log = calmLog({ replicas: 3 });
   stoppedAppend(log, ANNE, 'never', () => log.tail === 1);
   log.world.kill(clientActor(ANNE));
-  // Its effects: a timer for the request, the request to the head, the next request.
+  // The filler's effects are the request timer, the request to the head, and the next request.
   log.world.killAtEffect(clientActor(BERTA), 3);
   log.run(BERTA, (client) => fillPosition(client, 0));
   log.world.run({ until: () => log.exited.has(clientActor(BERTA)) });
@@ -429,7 +429,7 @@ corfu('a prefix trim that stopped at the head never shows junk where a value was
 });
 
 // protocol.md#trim
-corfu('finishing a prefix trim for the tail leaves no replica out', () => {
+corfu('finishing a prefix trim for the tail skips no replica', () => {
   const log = calmLog({ replicas: 3 });
   stoppedAppend(log, ANNE, 'slow', () => log.at(0)[1] !== 'unwritten');
   log.appended(BERTA, 'whole');
@@ -451,7 +451,7 @@ corfu('nothing below a prefix trim is read, even while its memory waits to be re
   const { threads } = log.memory;
   announce(threads, log.bystander);
   log.ran(BERTA, (client) => trimPrefix(client, 1));
-  // The slot still refers to the entry: a reader may be looking at it.
+  // The slot still refers to the entry, because a reader may be using it.
   assert.is(log.memory.unit(1).slots.addressLimit(), 64);
   assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'trimmed');
   leave(threads, log.bystander);
@@ -461,7 +461,7 @@ corfu('nothing below a prefix trim is read, even while its memory waits to be re
 });
 
 // protocol.md#head-decides
-corfu('a read at or beyond the tail decides nothing, and the later owner is not disturbed', () => {
+corfu('a read at or beyond the tail decides nothing and does not disturb a later append', () => {
   const log = calmLog();
   for (const position of [0, 1, 5]) {
     const read = log.run(BERTA, (client) => readPosition(client, position));
@@ -473,7 +473,7 @@ corfu('a read at or beyond the tail decides nothing, and the later owner is not 
 });
 
 // protocol.md#head-decides, #backpointers
-corfu('a read of a hole waits for the fill timeout and not longer; 100 ms by default', () => {
+corfu('a read of a hole waits for exactly the fill timeout, 100 ms by default', () => {
   assert.is(DEFAULT_TIMES.holeFillMs, 100);
   for (const holeFillMs of [100, 7]) {
     const log = calmLog({ times: { holeFillMs } });
@@ -483,25 +483,25 @@ corfu('a read of a hole waits for the fill timeout and not longer; 100 ms by def
     const called = log.world.now();
     assert.is(log.ran(BERTA, (client) => readPosition(client, 0)).kind, 'junk');
     const waited = log.world.now() - called;
-    // Two replicas to fill, each asked and answered in 0.01 ms.
+    // Filling two replicas takes a request and a reply each, at 0.01 ms per message.
     assert.ok(waited >= holeFillMs && waited < holeFillMs + 0.1, `waited ${waited} ms`);
     assert.is(textOf(log.ran(BERTA, (client) => readPosition(client, 1))), 'later');
   }
 });
 
-/** The change that ends epoch `from`, and no other. */
+/** Returns a change that ends epoch `from`, or undefined in any other epoch. */
 function nextIn({ epoch }: ProjectionMap, from: number): Change | undefined {
   return epoch === from ? { sequencer: 'replace' } : undefined;
 }
 
-/** Lets the next epoch begin with the same chains and another sequencer. */
+/** Starts the next epoch with the same chains and a new sequencer. */
 function nextEpoch(log: SimulatedLog): void {
   const next = log.ran(BERTA, (client) => reconfigure(client, ({ map }) => nextIn(map, 1)));
   assert.is(next.epoch, 2);
 }
 
 // protocol.md#chain-order, err_sealed below the head
-corfu('a writer that is sealed out below the head keeps its position in the next epoch', () => {
+corfu('a writer that meets a seal below the head keeps its position in the next epoch', () => {
   const log = calmLog();
   const append = stoppedAppend(log, ANNE, 'between', () => headHolds(log));
   nextEpoch(log);
@@ -511,12 +511,12 @@ corfu('a writer that is sealed out below the head keeps its position in the next
 });
 
 // protocol.md#chain-order, #token, err_sealed at the head
-corfu('a writer that is sealed out before the head takes a new token', () => {
+corfu('a writer that meets a seal at the head gets a new token', () => {
   const log = calmLog();
   const append = stoppedAppend(log, ANNE, 'again', () => log.tail === 1);
   nextEpoch(log);
   assert.is(log.value(append), 1);
-  // The token of the old epoch was dropped, and its position decided before the new one served.
+  // The old epoch's token was dropped, and its position was decided before the new sequencer served.
   assert.equal(log.at(0), ['junk', 'junk']);
 });
 

@@ -1,6 +1,6 @@
 /**
- * Reconfiguration, replacement and sequencer failover, case by case (8, 9, 22 to 35), on the production
- * classes in a calm simulated world.
+ * Checks reconfiguration, unit replacement and sequencer failover against the production classes, in a
+ * simulator without random faults.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -40,7 +40,7 @@ const read = (log: SimulatedLog, client: number, position: Position): LogEntry =
 const changed = (log: SimulatedLog, change: ProjectionChange, client = BERTA) =>
   log.ran(client, (one) => changeAsAsked(one, change));
 
-/** What every position below the tail holds. */
+/** Fills every position below the tail and returns the contents. */
 function allOf(log: SimulatedLog): string[] {
   return Array.from({ length: log.tail }, (_, position) =>
     textOf(log.ran(BERTA, (client) => fillPosition(client, position))),
@@ -52,7 +52,7 @@ const isWritten = (log: SimulatedLog, replica: number): boolean => {
   return at[replica] !== 'unwritten' && (at[replica + 1] ?? 'unwritten') === 'unwritten';
 };
 
-/** Begins an append of Anne's and stops the world when position 0 is on `replicas` replicas. */
+/** Starts an append from client ANNE and runs the simulator until `replicas` replicas hold position 0. */
 function begun(log: SimulatedLog, text: string, replicas: number) {
   const append = log.append(ANNE, text);
   log.world.run({ until: () => log.tail === 1 && isWritten(log, replicas - 1) });
@@ -63,7 +63,7 @@ function* ask(to: number, type: MessageType, epoch: number, extra: number[] = []
   return yield* call({ to, type, epoch, extra });
 }
 
-paper('a value that was on the lost head only was never read, and is not read later', () => {
+paper('reads stay consistent when a value was only on a lost head', () => {
   const log = calmLog();
   begun(log, 'lost', 1);
   const early = log.run(CARLA, (client) => readPosition(client, 0));
@@ -76,7 +76,7 @@ paper('a value that was on the lost head only was never read, and is not read la
   assert.is(seen, second, 'whatever is read is read again');
 });
 
-paper('a value above the lost tail is kept, and its writer succeeds at its position, once', () => {
+paper('a value survives the loss of the tail, and its append succeeds once', () => {
   const log = calmLog({ replicas: 3 });
   const append = begun(log, 'kept', 2);
   log.killHostOf(unitActor(2));
@@ -100,7 +100,7 @@ paper('of many reconfigurers one wins each epoch, and all use its projection', (
   assert.equal(store.read(2), projections[0]);
 });
 
-paper('a sealer that dies before it proposes is succeeded by a waiting client', () => {
+paper('a waiting client takes over from a sealer that dies before it proposes', () => {
   const log = calmLog();
   log.appended(ANNE, 'before');
   for (const unit of [0, 1]) log.memory.unit(unit).slots.seal(1);
@@ -160,7 +160,7 @@ paper('an ejected unit serves nothing until it is wiped and added under a new id
   assert.is(new Set(log.at(5)).size, 1);
 });
 
-paper('added units take the next range, and no unit is sealed for it', () => {
+paper('added units serve the next range, and growth seals no unit', () => {
   const log = calmLog();
   for (let i = 0; i < 3; i++) log.appended(ANNE, `v${i}`);
   const sealed = (): number[] => [0, 1].map((unit) => log.memory.unit(unit).slots.sealedEpoch());
@@ -196,7 +196,7 @@ paper('a client keeps its projection when an older one is offered', () => {
   assert.is(log.clients[ANNE].map.epoch, 2);
 });
 
-paper('a sequencer is killed under load: no position twice, no entry lost, streams whole', () => {
+paper('a sequencer kill under load duplicates no position and loses no entry', () => {
   const log = calmLog({ links: ['mailbox', 'direct'] });
   const appends = Array.from({ length: 30 }, (_, i) => log.append(i % 3, `v${i}`, [1 + (i % 2)]));
   log.world.run({ until: () => log.tail > 10 });
@@ -240,7 +240,7 @@ paper('a token of an old epoch is dropped with its headers, and its position is 
   assert.equal(player.positions, [1]);
 });
 
-paper('without a sequencer appends probe, and streams are refused', () => {
+paper('without a sequencer, appends probe and stream appends are rejected', () => {
   const log = calmLog({ links: ['mailbox', 'direct'] });
   log.appended(ANNE, 'before');
   changed(log, { sequencer: 'none' });
@@ -258,7 +258,7 @@ paper('without a sequencer appends probe, and streams are refused', () => {
   assert.ok(log.appended(ANNE, 'streamed', [1]) > later);
 });
 
-paper('the counter does not go back when everything below the tail is trimmed', () => {
+paper('the counter does not decrease when everything below the tail is trimmed', () => {
   const log = calmLog();
   for (let i = 0; i < 6; i++) log.appended(ANNE, `v${i}`);
   log.ran(ANNE, (client) => trimPrefix(client, 6));
@@ -266,7 +266,7 @@ paper('the counter does not go back when everything below the tail is trimmed', 
   assert.is(log.appended(BERTA, 'next'), 6);
 });
 
-paper('a sequencer that is not built refuses, and serves once it is', () => {
+paper('a sequencer rejects requests until it is built', () => {
   const log = calmLog();
   log.appended(ANNE, 'v', [1]);
   const { layoutStore, sequencer, homes } = log.memory;
@@ -279,7 +279,7 @@ paper('a sequencer that is not built refuses, and serves once it is', () => {
   const token = (client: LogClient) =>
     ask(client.map.sequencer, MessageType.SEQUENCER_NEXT, 2, [1]);
   log.clients[ANNE].refreshProjection();
-  // The first request finds no actor: the actor comes to live there with the next step.
+  // The first request finds no actor, because the actor is only created in the next step.
   log.ran(ANNE, token);
   assert.is(log.ran(ANNE, token).outcome, SEQUENCER_BUSY);
   repaired(log);
@@ -287,7 +287,7 @@ paper('a sequencer that is not built refuses, and serves once it is', () => {
   assert.equal([granted.outcome, granted.position], [OK, 1]);
 });
 
-paper('a position whose every replica is lost is named, and appends go on elsewhere', () => {
+paper('a position with no replica left is reported, and appends continue elsewhere', () => {
   const log = calmLog();
   for (let i = 0; i < 4; i++) log.appended(ANNE, `v${i}`);
   for (const unit of [0, 1]) log.memory.unit(unit).markLost();
@@ -300,7 +300,7 @@ paper('a position whose every replica is lost is named, and appends go on elsewh
   assert.is(textOf(read(log, CARLA, position)), 'goes on');
 });
 
-paper('a change that makes no sense is refused before anything is sealed', () => {
+paper('an invalid change is rejected before anything is sealed', () => {
   const log = calmLog({ replicas: 1 });
   const client = log.clients[ANNE];
   const wrong: object[] = [{}, { removed: 1 }, { remove: 77 }, { remove: 0 }, { add: 0 }];

@@ -1,16 +1,16 @@
-/** Appends on the mailbox link while the actors get no core. */
+/** Appends over the mailbox link while the actors are starved of CPU time. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
 import { World } from '../../../actors/testing/simulation/world.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 
-/** More than it takes to judge the actors. */
+/** More appends than a client needs to decide that the actors are slow. */
 const APPENDS = 60;
 
 const late = suite('late actors');
 
-/** How many of the appends did without the actors. `delayMs`: of every message. */
+/** Returns how many appends bypassed the actors when every message is delayed by `delayMs`. */
 function spared(delayMs: number, append: (log: SimulatedLog) => void): number {
   const faults = { ...NO_FAULTS, delayMinMs: delayMs, delayMeanMs: delayMs };
   const log = new SimulatedLog(new World({ seed: 1, faults }));
@@ -19,14 +19,14 @@ function spared(delayMs: number, append: (log: SimulatedLog) => void): number {
   return log.clients[0].counters.sparedAppends;
 }
 
-late('are not asked for each append, but now and then', () => {
+late('are bypassed by many appends, but still probed occasionally', () => {
   const count = spared(10, (log) => {
     for (let i = 0; i < APPENDS; i++) assert.is(log.appended(0, String(i), [7]), i);
   });
   assert.ok(count > APPENDS / 4 && count < APPENDS, String(count));
 });
 
-late('are those that keep a single append waiting, not many at once', () => {
+late('are not bypassed when the delay comes from many concurrent appends', () => {
   const count = spared(0.04, (log) => {
     const operations = Array.from({ length: APPENDS }, (_, i) => log.append(0, String(i), [7]));
     for (const one of operations) log.value(one);

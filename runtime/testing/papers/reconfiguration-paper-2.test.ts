@@ -1,6 +1,6 @@
 /**
- * What holds of the sequencer, step by step on the production classes: its
- * replacement in the middle of what clients do, with their tokens and its answers under way.
+ * Scripted tests of sequencer replacement on the production classes, while clients hold tokens and replies
+ * are in flight.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -41,13 +41,13 @@ function* ask(to: number, type: MessageType, epoch: number, rest = {}): Procedur
   return yield* call({ to, type, epoch, ...rest });
 }
 
-/** True once it was asked so often. */
+/** Returns a predicate that becomes true after more than `count` calls. */
 function stepsOf(count: number): () => boolean {
   let steps = 0;
   return () => steps++ > count;
 }
 
-/** The texts of a stream, as a reader that begins now is given them. */
+/** Returns the texts that a new reader of the stream receives. */
 function played(log: ScriptedLog, client: number, stream: number): string[] {
   return log.ran(client, function* (one): Procedure<string[]> {
     const reader = new StreamReader(one, stream);
@@ -74,7 +74,7 @@ onBothLinks(
       }
       assert.is(log.ran(CARLA, takeToken), 5);
       log.appended(BERTA, 'entry 6', [BLUE]);
-      // On the head of the other chain alone.
+      // This entry reaches only the head of the other chain.
       const half = log.stoppedAppend(ANNE, 'half', 1, [RED]);
       assert.equal(log.textsAt(7), ['half', 'unwritten']);
       log.killHostOf(log.map().sequencer);
@@ -102,13 +102,13 @@ onBothLinks(
 );
 
 // protocol.md#token: between the projection and the build
-onBothLinks('the tail is above all that is written while a new sequencer is built', {}, (make) => {
+onBothLinks('the tail stays above all writes while a new sequencer is built', {}, (make) => {
   const log = make();
   for (let i = 0; i < 5; i++) log.appended(ANNE, `entry ${i}`);
   log.killHostOf(log.map().sequencer);
   const { sequencer } = log.memory;
   sequencer.setTail(0);
-  // A thread is in the critical section: nothing can be installed yet.
+  // A thread is in the critical section, so the new state cannot be installed yet.
   sequencer.tryLock(log.clients[CARLA].incarnation);
   const repaired = log.run(BERTA, repair);
   log.stepUntil(BERTA, stepsOf(40));
@@ -122,44 +122,41 @@ onBothLinks('the tail is above all that is written while a new sequencer is buil
   assert.is(log.appended(ANNE, 'entry 5'), 5);
 });
 
-// protocol.md#sequencer-build: a record of a checkpoint may be younger than its base
+// protocol.md#sequencer-build: a checkpoint's record may be newer than its base
 for (const tokens of [1, 4]) {
-  sequencers(
-    `a checkpoint that knows ${tokens} tokens of the dead leads to all before them`,
-    () => {
-      const log = new ScriptedLog();
-      const { sequencer } = log.memory;
-      const texts = Array.from({ length: 10 }, (_, i) => `entry ${i}`);
-      for (const text of texts) log.appended(ANNE, text, [RED]);
-      // A thread is in the critical section when the checkpoint begins: it knows its base, and waits.
-      sequencer.tryLock(log.clients[ANNE].incarnation);
-      const base = sequencer.tail();
-      const checkpoint = log.run(CARLA, (client) => checkpointStreams(client, 1));
-      for (let i = 0; i < 3; i++) log.stepUntil(CARLA, stepsOf(2));
-      sequencer.unlock();
-      for (let i = 0; i < tokens; i++) log.append(BERTA, 'never', [RED]);
-      log.stepUntil(BERTA, () => sequencer.tail() === base + tokens);
-      log.killClient(BERTA);
-      log.resume(CARLA);
-      log.end(checkpoint);
-      for (let i = 0; i < tokens; i++) log.ran(ANNE, (client) => fillPosition(client, base + i));
-      assert.equal(played(log, ANNE, RED), texts, 'before the failover');
-      log.ran(ANNE, REPLACE);
-      assert.equal(played(log, ANNE, RED), texts, 'after it');
-      for (let i = 10; i < 16; i++) {
-        texts.push(`entry ${i}`);
-        log.appended(ANNE, `entry ${i}`, [RED]);
-      }
-      assert.equal(played(log, ANNE, RED), texts, 'and with more behind it');
-    },
-  );
+  sequencers(`a checkpoint that lists ${tokens} abandoned tokens hides no earlier entry`, () => {
+    const log = new ScriptedLog();
+    const { sequencer } = log.memory;
+    const texts = Array.from({ length: 10 }, (_, i) => `entry ${i}`);
+    for (const text of texts) log.appended(ANNE, text, [RED]);
+    // A thread holds the lock when the checkpoint begins, so the checkpoint reads its base and waits.
+    sequencer.tryLock(log.clients[ANNE].incarnation);
+    const base = sequencer.tail();
+    const checkpoint = log.run(CARLA, (client) => checkpointStreams(client, 1));
+    for (let i = 0; i < 3; i++) log.stepUntil(CARLA, stepsOf(2));
+    sequencer.unlock();
+    for (let i = 0; i < tokens; i++) log.append(BERTA, 'never', [RED]);
+    log.stepUntil(BERTA, () => sequencer.tail() === base + tokens);
+    log.killClient(BERTA);
+    log.resume(CARLA);
+    log.end(checkpoint);
+    for (let i = 0; i < tokens; i++) log.ran(ANNE, (client) => fillPosition(client, base + i));
+    assert.equal(played(log, ANNE, RED), texts, 'before the failover');
+    log.ran(ANNE, REPLACE);
+    assert.equal(played(log, ANNE, RED), texts, 'after it');
+    for (let i = 10; i < 16; i++) {
+      texts.push(`entry ${i}`);
+      log.appended(ANNE, `entry ${i}`, [RED]);
+    }
+    assert.equal(played(log, ANNE, RED), texts, 'and with more behind it');
+  });
 }
 
 // protocol.md#token
-onBothLinks('what an old sequencer has answered is worth nothing', {}, (make) => {
+onBothLinks("an old sequencer's replies are ignored", {}, (make) => {
   const log = make();
   for (let i = 0; i < 3; i++) log.appended(BERTA, `entry ${i}`, [RED]);
-  // Anne's token, and Carla's view of a stream, were answered; neither has taken a step since.
+  // Anne has a token and Carla has the old projection. Neither runs during the replacement.
   const append = log.append(ANNE, 'late', [RED]);
   log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 4);
   log.stop(CARLA);
@@ -192,7 +189,7 @@ onBothLinks('what an old sequencer has answered is worth nothing', {}, (make) =>
 });
 
 // protocol.md#token
-sequencers('an old answer to a sync is asked for again', () => {
+sequencers('a sync is retried if its reply is from an old epoch', () => {
   const log = new ScriptedLog({ links: ['mailbox'] });
   log.appended(BERTA, 'entry 0', [RED]);
   const reader = new StreamReader(log.clients[CARLA], RED);
@@ -207,7 +204,7 @@ sequencers('an old answer to a sync is asked for again', () => {
 
 // protocol.md#token, #sequencer-build
 onBothLinks(
-  'a token of an earlier epoch is void: new token, new headers, and junk',
+  'an append drops a token from an earlier epoch, whose position becomes junk',
   { spares: 1 },
   (make) => {
     for (const change of [{ sequencer: 'replace' }, { lost: new Set([1]) }] as const) {
@@ -231,7 +228,7 @@ onBothLinks(
   },
 );
 
-// protocol.md#token: one that is tagged anew would take what the next sequencer grants again
+// protocol.md#token: reusing the token in the new epoch would collide with the next sequencer's grant
 onBothLinks('a void token is not used though its position is granted again', {}, (make) => {
   for (const isSecond of [false, true]) {
     const log = make();
@@ -239,7 +236,7 @@ onBothLinks('a void token is not used though its position is granted again', {},
     const append = log.append(ANNE, 'late', [RED]);
     log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 2);
     if (isSecond) {
-      // It loses its first position to a filler, and asks for another.
+      // The writer loses its first position to a filler and requests another.
       log.ran(BERTA, (client) => fillPosition(client, 1));
       log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 3);
     }
@@ -257,7 +254,7 @@ onBothLinks('a void token is not used though its position is granted again', {},
 
 // protocol.md#token
 onBothLinks(
-  'without a sequencer appends probe, are linearizable, and streams are refused',
+  'without a sequencer, appends probe and are linearizable, and streams are rejected',
   { hasSequencer: false, chains: 2 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
@@ -298,7 +295,7 @@ onBothLinks(
 
 // protocol.md#token
 onBothLinks(
-  'the counter does not go back although everything is trimmed',
+  'the counter does not decrease although everything is trimmed',
   { chains: 2, spares: 2 },
   (make) => {
     const trims = {
@@ -312,7 +309,7 @@ onBothLinks(
       for (const isSplit of [false, true]) {
         const log = make();
         for (let i = 0; i < 9; i++) log.appended(ANNE, `entry ${i}`, [RED]);
-        // Then nothing was written in the active range.
+        // After this split, the active range is empty.
         if (isSplit) log.ran(BERTA, once({ add: 2 }));
         trim(log, 9);
         log.killHostOf(log.map().sequencer);
@@ -327,11 +324,11 @@ onBothLinks(
 );
 
 // protocol.md#sequencer-build
-onBothLinks('a sequencer refuses until its stream state is built', {}, (make) => {
+onBothLinks('a sequencer rejects requests until its stream state is built', {}, (make) => {
   for (const dies of [false, true]) {
     const log = make();
     log.appended(BERTA, 'entry 0', [RED]);
-    // A hole that the builder has to decide, one request after the other.
+    // Leave a hole, which the builder needs several requests to decide.
     log.ran(BERTA, takeToken);
     const built = log.run(BERTA, REPLACE);
     log.stepUntil(BERTA, () => log.map().epoch === 2);
@@ -350,7 +347,7 @@ onBothLinks('a sequencer refuses until its stream state is built', {}, (make) =>
   }
 });
 
-// protocol.md#flight: a seal waits for what it comes too late to refuse
+// protocol.md#flight: a seal waits for the writes that it is too late to reject
 onBothLinks('a write in flight during the seal is below the new tail', {}, (make) => {
   for (const dies of [false, true]) {
     const log = make();
@@ -373,13 +370,13 @@ onBothLinks('a write in flight during the seal is below the new tail', {}, (make
   }
 });
 
-// protocol.md#reconfigure, #token: dying inside of the sequencer's critical section
-onBothLinks('a thread that dies as the sequencer is replaced with all it left', {}, (make) => {
+// protocol.md#reconfigure, #token: a death inside the sequencer's critical section
+onBothLinks('the sequencer is rebuilt after a thread dies holding its lock', {}, (make) => {
   const log = make();
   log.appended(BERTA, 'entry 0', [RED]);
   const { sequencer } = log.memory;
   const dead = log.threadOf(ANNE);
-  // It has linked position 1 into the stream, and dies before it moves the counter on.
+  // The thread links position 1 into the stream, and dies before it increments the counter.
   assert.ok(sequencer.tryLock(dead.incarnation));
   sequencer.setStreamPositions(sequencer.findStream(RED, false), [1, 0]);
   log.killClient(ANNE);

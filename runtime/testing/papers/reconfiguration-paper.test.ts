@@ -1,6 +1,6 @@
 /**
- * What holds of a reconfiguration, step by step on the production classes: a
- * client or an actor thread is stopped, or dies, at the very point that a case names.
+ * Scripted tests of reconfiguration on the production classes. Each test stops or kills a client or an
+ * actor thread at an exact step.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -80,7 +80,7 @@ onBothLinks(
 
 // protocol.md#chain-order, #full-copy
 onBothLinks(
-  'a value that only the crashed tail lacks is kept, and its writer reports it, once',
+  'a value that only the crashed tail lacks survives, and is appended once',
   { replicas: 3, clients: 2 },
   (make) => {
     for (const replicas of [1, 2]) {
@@ -100,7 +100,7 @@ onBothLinks(
 
 // protocol.md#reconfigure
 onBothLinks(
-  'of many that reconfigure at once one wins an epoch, and all use its projection',
+  'one of several concurrent reconfigurers wins, and all use its projection',
   { chains: 2, spares: 4, clients: 4 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
@@ -132,7 +132,7 @@ onBothLinks(
         assert.equal(log.clients[client].map.projection, layoutStore.read(2), `seed ${seed}`);
       }
       for (const client of operations.keys()) log.appended(client, `after ${client}`);
-      // A sequencer that is built anew begins where the active range does: holes are no entries.
+      // A rebuilt sequencer starts at the active range, so ignore the resulting holes.
       const entries = log.texts(ANNE).filter((text) => text !== 'junk');
       assert.equal(entries, ['before', 'after 0', 'after 1', 'after 2', 'after 3']);
     }
@@ -141,7 +141,7 @@ onBothLinks(
 
 // protocol.md#reconfigure
 onBothLinks(
-  'a loser with another goal plans anew from the projection that won',
+  'a losing reconfigurer with another goal replans from the winning projection',
   { chains: 2, spares: 4 },
   (make) => {
     for (let seed = 1; seed <= 10; seed++) {
@@ -171,7 +171,7 @@ onBothLinks(
   (make) => {
     const changes: Change[] = [{}, { lost: new Set([1]) }, { sequencer: 'replace' }, { add: 0 }];
     for (const change of changes) {
-      // One step after the other further, as long as nothing is proposed.
+      // Kill the sealer one step later in each round, until it gets as far as proposing.
       for (let steps = 1; ; steps++) {
         const log = make();
         for (let i = 0; i < 6; i++) log.appended(CARLA, `entry ${i}`);
@@ -245,8 +245,8 @@ const SPARE = 4 + 128;
 const [SURVIVOR, BEFORE_LOSS] = [3, 20];
 
 /**
- * Two chains, and unit 2 of the second one is lost at position 20: values, junk, a hole, trims one by
- * one and a trimmed prefix are in what the spare is owed.
+ * Creates a log with two chains and loses unit 2 of the second chain at position 20. The range that the
+ * spare must copy contains values, junk, a hole, individual trims and a trimmed prefix.
  */
 function afterLoss(make: () => ScriptedLog): ScriptedLog {
   const log = make();
@@ -304,7 +304,7 @@ onBothLinks('a lost unit is replaced while old and new positions are used', LOSS
   let appended = 0;
   let taken = 0;
   while (rebuilt.outcome === undefined) {
-    // Berta goes on by three steps, then the others have their turn.
+    // Berta runs three steps, then the other clients run.
     const stopAt = taken + 3;
     log.stepUntil(BERTA, () => taken++ === stopAt || rebuilt.outcome !== undefined);
     assert.is(log.appended(ANNE, `later ${appended}`), BEFORE_LOSS + appended);
@@ -347,8 +347,8 @@ onBothLinks('what is trimmed during a rebuild is trimmed on both', LOSS, (make) 
   }
 });
 
-// protocol.md#full-copy: the thread that rebuilds may die, again and again
-reconfiguration('a rebuild that is begun anew takes no memory for what is there already', () => {
+// protocol.md#full-copy: the rebuilding thread may die repeatedly
+reconfiguration('a restarted rebuild uses no memory for entries already copied', () => {
   const log = new ScriptedLog({ spares: 1, clients: 6, slots: 512, chunkBytes: 1024 });
   const text = 'x'.repeat(60);
   const count = 300;
@@ -359,7 +359,7 @@ reconfiguration('a rebuild that is begun anew takes no memory for what is there 
   for (let client = CARLA; client < 6; client++) {
     const rebuilt = log.run(client, rebuildOne);
     let taken = 0;
-    // One address further than the one before, or as many steps as it would take to copy all anew.
+    // Stop one address further than the previous client, or after enough steps to copy everything again.
     const reached = count - 10 + client;
     log.stepUntil(client, () => slots.writtenLimit() >= reached || taken++ > reached);
     assert.is(rebuilt.outcome, undefined);
@@ -371,8 +371,8 @@ reconfiguration('a rebuild that is begun anew takes no memory for what is there 
   assert.ok(chunks.freeCount() >= survivor.freeCount() - 6, `${chunks.freeCount()} are free`);
 });
 
-// protocol.md#full-copy: ranges are counted anew when others are forgotten
-reconfiguration('a rebuild goes on although its range has another number now', () => {
+// protocol.md#full-copy: ranges are renumbered when earlier ranges are dropped
+reconfiguration('a rebuild continues after its range is renumbered', () => {
   for (let steps = 1; steps < 40; steps += 3) {
     const log = new ScriptedLog({ spares: 5 });
     for (let grown = 0; grown < 2; grown++) {
@@ -399,7 +399,7 @@ reconfiguration('a rebuild goes on although its range has another number now', (
 
 // protocol.md#full-copy
 onBothLinks(
-  'an ejected unit serves nothing until it is wiped and has come back as another',
+  'an ejected unit serves nothing until it is wiped and rejoins under a new id',
   {},
   (make) => {
     const log = make();
@@ -408,7 +408,7 @@ onBothLinks(
     assert.is(textOf(log.ran(BERTA, (client) => fillPosition(client, 0))), 'junk');
     assert.is(log.held(0, 0, 0), 'divergent');
     assert.equal(log.map().units(), [1]);
-    // A thread that still believes in it is refused, and reads nothing of it.
+    // The unit rejects a thread with the old projection, and that thread reads nothing from it.
     const request = { to: unitActor(0), position: 1, epoch: 1 };
     const fill = call({ ...request, type: MessageType.UNIT_FILL });
     assert.is(log.ran(CARLA, () => fill).outcome, SlotOutcome.SEALED);
@@ -444,7 +444,7 @@ onBothLinks(
     for (let i = 0; i < 3; i++) log.appended(CARLA, `entry ${i}`);
     const sealed = (): number[] => [0, 1].map((unit) => log.memory.unit(unit).slots.sealedEpoch());
     const before = sealed();
-    // Anne has a token and nothing written; Carla is about to ask for one.
+    // Anne has a token but has written nothing. Carla is about to request a token.
     const granted = log.append(ANNE, 'granted before');
     log.stepUntil(ANNE, () => log.memory.sequencer.tail() === 4);
     const asking = log.append(CARLA, 'asked before');
@@ -474,7 +474,7 @@ onBothLinks(
 
 // protocol.md#growth, #token
 onBothLinks(
-  'what is appended between the last look at the tail and the proposal is not lost',
+  'appends between the last tail check and the proposal are not lost',
   { spares: 2 },
   (make) => {
     const log = make();
@@ -517,7 +517,7 @@ onBothLinks(
       log.ran(BERTA, lose(1));
       assert.is(log.appended(ANNE, 'complete'), 0);
     };
-    // In the middle of Carla's read: the slot of the removed tail is looked at after all of it.
+    // Reconfigure and append in the middle of Carla's read, just before she reads the removed tail's slot.
     const { reader } = log.memory.unit(1);
     const locate = reader.locate.bind(reader);
     let looks = 0;
@@ -530,7 +530,7 @@ onBothLinks(
     assert.is(looks, 1);
     assert.is(log.held(1, 0, 0), 'unwritten');
 
-    // One that waits for a writer when it happens.
+    // The same for a read that is waiting for a writer when the unit is removed.
     const later = make();
     const half = later.stoppedAppend(ANNE, 'half', 1);
     const reading = later.run(CARLA, (client) => readPosition(client, 0));
@@ -562,9 +562,9 @@ function codeOf<T>(outcome: Outcome<T>): [TangoErrorCode, Position | undefined] 
   return outcome.kind === 'done' ? 'done' : [outcome.code, outcome.position];
 }
 
-// protocol.md#full-copy: more is lost than the chain tolerates
+// protocol.md#full-copy: more units are lost than the chain tolerates
 onBothLinks(
-  'a chain that is lost as a whole: its positions are said to be, and appends go on elsewhere',
+  'when a whole chain is lost, its positions are reported and appends continue elsewhere',
   { spares: 2 },
   (make) => {
     for (const isHalfWritten of [false, true]) {
@@ -588,7 +588,7 @@ onBothLinks(
         const trims = log.run(BERTA, (client) => trimPosition(client, lost));
         assert.equal(codeOf(log.end(trims)), refused);
       }
-      // Entries that lay in the lost memory alone: their appends end, one way or the other.
+      // Appends whose entries were only in the lost memory still finish, with either outcome.
       log.resume(ANNE);
       for (const append of half === undefined ? [begun] : [begun, half]) log.end(append);
       log.appended(CARLA, 'and on');
@@ -597,7 +597,7 @@ onBothLinks(
 );
 
 onBothLinks(
-  'a chain that is lost as a whole, without a spare: appends fail and say so',
+  'when a whole chain is lost and there is no spare, appends fail with ERR_CORRUPT',
   { clients: 2 },
   (make) => {
     const log = make();

@@ -1,9 +1,10 @@
 /**
- * The simulated log without faults, in which a script says which client goes on. A step is a message, a timer
- * or one access to shared memory. Between any two a client may be stopped, go on later, or die.
+ * A simulated log without random faults, in which a script decides which client runs. A step is a message,
+ * a timer or one access to shared memory. Between any two steps, a client can be stopped, resumed or
+ * killed.
  *
  *   const log = new ScriptedLog();
- *   const append = log.stoppedAppend(ANNE, 'a', 1);   // on the head, and stopped there
+ *   const append = log.stoppedAppend(ANNE, 'a', 1);   // writes the head, then stops
  *   log.killClient(ANNE);
  *   log.read(BERTA, 0);                               // 'a'
  */
@@ -31,7 +32,9 @@ const USUAL = { clients: 3, links: ['direct'], repairs: true, sharesViews: true 
 export class ScriptedLog extends SimulatedLog {
   readonly #stopped = new Set<number>();
 
-  /** With a `seed`, messages take different times; it also orders the steps that the script leaves open. */
+  /**
+   * A nonzero `seed` varies message delays, which changes the order of steps that the script does not fix.
+   */
   constructor(options: SimulatedLogOptions = {}, seed = 0) {
     const delayMeanMs = NO_FAULTS.delayMeanMs * (seed === 0 ? 1 : 5);
     const faults = { ...NO_FAULTS, delayMeanMs, detectionMs: 0 };
@@ -49,12 +52,12 @@ export class ScriptedLog extends SimulatedLog {
     this.world.resume(clientActor(client));
   }
 
-  /** Every thread that is not stopped takes steps. */
+  /** Runs all threads that are not stopped, until `until` returns true. */
   goOnUntil(until: () => boolean): void {
     assert(this.world.run({ until }) === 'until', 'what a script waits for happens');
   }
 
-  /** This client and the actors alone take steps; then the client is stopped. */
+  /** Runs only this client and the actors until `until` returns true, then stops the client. */
   stepUntil(client: number, until: () => boolean): void {
     this.#withoutClients(() => {
       this.resume(client);
@@ -63,7 +66,7 @@ export class ScriptedLog extends SimulatedLog {
     this.stop(client);
   }
 
-  /** Begins an append and stops its client once `replicas` replicas of the chain hold it. */
+  /** Starts an append and stops its client once `replicas` replicas hold the entry. */
   stoppedAppend(
     client: number,
     text: string,
@@ -77,7 +80,7 @@ export class ScriptedLog extends SimulatedLog {
     return append;
   }
 
-  /** The death is noticed before any client goes on. */
+  /** Kills a client. Its death is detected before any other client runs. */
   killClient(client: number): void {
     this.supervisor.kill(this.threadOf(client));
     this.#withoutClients(() => this.goOnUntil(() => this.areAllNoticed));
@@ -88,17 +91,17 @@ export class ScriptedLog extends SimulatedLog {
     this.#withoutClients(() => this.goOnUntil(() => this.areAllNoticed));
   }
 
-  /** What a client reads: a value's text, or the kind of entry. */
+  /** Reads a position and returns the entry's text, or its kind if it is not data. */
   read(client: number, position: Position): string {
     return textOf(this.ran(client, (one) => readPosition(one, position)));
   }
 
-  /** Every position below the tail, as a client reads it. */
+  /** Reads every position below the tail. */
   texts(client: number): string[] {
     return Array.from({ length: this.clients[client].tail() }, (_, i) => this.read(client, i));
   }
 
-  /** What each replica holds, head first: a state, or a value's text. */
+  /** Returns each replica's text or slot state, head first. */
   textsAt(position: Position): string[] {
     const map = this.map();
     return map.chainOf(position).map((unit) => this.held(unit, map.addressOf(position), position));
@@ -116,7 +119,7 @@ export class ScriptedLog extends SimulatedLog {
   }
 }
 
-/** Defines each case twice: for clients that take every step themselves, and for those that send messages. */
+/** Returns a function that defines each test twice: over the direct link and over the mailbox link. */
 export function bothLinksOf(define: (name: string, body: () => void) => void) {
   type Script = (make: (seed?: number) => ScriptedLog) => void;
   return (name: string, options: SimulatedLogOptions, script: Script): void => {
@@ -127,7 +130,7 @@ export function bothLinksOf(define: (name: string, body: () => void) => void) {
   };
 }
 
-/** The change, unless the projection has changed meanwhile. */
+/** Returns a procedure that applies `change`, unless another reconfiguration wins first. */
 export function once(change: Change): (client: LogClient) => Procedure<Projection> {
   return (client) => {
     const { epoch } = client.map;
@@ -135,7 +138,7 @@ export function once(change: Change): (client: LogClient) => Procedure<Projectio
   };
 }
 
-/** Takes a token and writes nothing. */
+/** Acquires a token and writes nothing, which leaves a hole. */
 export function* takeToken({ map }: LogClient): Procedure<Position> {
   const request = { to: map.sequencer, type: MessageType.SEQUENCER_NEXT, epoch: map.epoch };
   return (yield* call(request)).position;

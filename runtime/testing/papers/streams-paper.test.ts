@@ -1,4 +1,4 @@
-/** What the Tango paper states about streams, case by case, on the production classes. */
+/** Checks the Tango paper's claims about streams against the production classes. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MessageType } from '../../../actors/message.ts';
@@ -25,7 +25,7 @@ function calmLog(options: SimulatedLogOptions = {}): SimulatedLog {
   return new SimulatedLog(new World({ seed: 1, faults: NO_FAULTS }), { clients: 2, ...options });
 }
 
-/** Takes tokens and writes nothing. */
+/** Acquires tokens and writes nothing, which leaves holes. */
 function takeTokens(log: SimulatedLog, count: number, ...extra: number[]): void {
   log.ran(ANNE, function* (client): Procedure<void> {
     const { sequencer, epoch } = client.map;
@@ -49,13 +49,13 @@ function* syncAndRead(reader: StreamReader): Procedure<Position[]> {
   return yield* readAll(reader);
 }
 
-/** What a reader of Berta's that begins now is given. */
+/** Returns the positions that a new reader on client BERTA receives. */
 function played(log: SimulatedLog, stream: number): Position[] {
   return log.ran(BERTA, (client) => syncAndRead(new StreamReader(client, stream)));
 }
 
 // protocol.md#backpointers
-streams('each stream is its exact subsequence', () => {
+streams('each stream plays exactly its subsequence of the log', () => {
   const log = calmLog({ chains: 2 });
   const sets = [[1], [2], [1, 2, 3], [], [3], [1, 3], [2], [2, 3], [1], [1, 2, 3]];
   const expected = new Map<number, Position[]>([1, 2, 3].map((stream) => [stream, []]));
@@ -68,7 +68,7 @@ streams('each stream is its exact subsequence', () => {
 
 // protocol.md#backpointers
 inLongRun(streams)(
-  'distances up to 65,535 are relative, above that unknown, and absolute if all are',
+  'backpointers are relative up to 65,535, unknown beyond, and absolute if all are beyond',
   () => {
     const log = calmLog({ replicas: 1, slots: 1 << 18 });
     const far = 65_535;
@@ -99,7 +99,7 @@ inLongRun(streams)(
 
 for (const backpointers of [4, 8]) {
   // protocol.md#junk-in-streams
-  streams(`${backpointers} junk entries in a row neither hide nor invent any, K equal`, () => {
+  streams(`${backpointers} junk entries in a row do not disturb a stream with the same K`, () => {
     const log = calmLog({ backpointers });
     const expected: Position[] = [];
     for (let i = 0; i < 3; i++) {
@@ -117,18 +117,18 @@ for (const backpointers of [4, 8]) {
 }
 
 // protocol.md#junk-in-streams
-streams('a sync ends with the earlier entries when the last position issued is junk', () => {
+streams('a sync finds the earlier entries when the last granted position is junk', () => {
   const log = calmLog();
   const expected = [1, 2, 3].map(() => log.appended(ANNE, 'entry', [1]));
   takeTokens(log, 1, 1);
   assert.equal(played(log, 1), expected);
-  // And when nothing but junk was ever issued for the stream.
+  // A stream whose granted positions are all junk is empty.
   takeTokens(log, 5, 2);
   assert.equal(played(log, 2), []);
 });
 
 // protocol.md#backpointers
-streams('next returns what the last sync has learnt; a sync sees every completed append', () => {
+streams('next returns what the last sync found, and a sync sees every completed append', () => {
   const log = calmLog();
   const reader = new StreamReader(log.clients[BERTA], 1);
   const first = log.appended(ANNE, 'one', [1]);
@@ -167,25 +167,22 @@ streams('trimming every entry of one chain does not end the streams of the other
 });
 
 // protocol.md#junk-in-streams, trimmed targets
-streams(
-  'a position trimmed alone is passed over, by a reader that knew it and by a new one',
-  () => {
-    const log = calmLog();
-    const reader = new StreamReader(log.clients[BERTA], 1);
-    const positions = [0, 1, 2, 3].map(() => log.appended(ANNE, 'entry', [1]));
-    log.ran(BERTA, () => reader.sync());
-    log.ran(ANNE, (client) => trimPosition(client, positions[1]));
-    const live = positions.filter((_, i) => i !== 1);
-    assert.equal(
-      log.ran(BERTA, () => readAll(reader)),
-      live,
-    );
-    assert.equal(played(log, 1), live);
-  },
-);
+streams('both existing and new readers skip an individually trimmed position', () => {
+  const log = calmLog();
+  const reader = new StreamReader(log.clients[BERTA], 1);
+  const positions = [0, 1, 2, 3].map(() => log.appended(ANNE, 'entry', [1]));
+  log.ran(BERTA, () => reader.sync());
+  log.ran(ANNE, (client) => trimPosition(client, positions[1]));
+  const live = positions.filter((_, i) => i !== 1);
+  assert.equal(
+    log.ran(BERTA, () => readAll(reader)),
+    live,
+  );
+  assert.equal(played(log, 1), live);
+});
 
 // protocol.md#backpointers
-streams('calls on one cursor that overlap take turns: nothing is lost, nothing comes twice', () => {
+streams('overlapping calls on one cursor deliver each entry exactly once', () => {
   const log = calmLog();
   const reader = new StreamReader(log.clients[BERTA], 1);
   const positions = [0, 1, 2].map(() => log.appended(ANNE, 'entry', [1]));
@@ -200,7 +197,7 @@ streams('calls on one cursor that overlap take turns: nothing is lost, nothing c
 });
 
 // protocol.md#junk-in-streams, trimmed targets
-streams('a reader that begins starts behind the trim; one that falls behind it is told', () => {
+streams('a new reader starts after the trim, and a lagging reader gets ERR_TRIMMED', () => {
   const log = calmLog();
   const behind = new StreamReader(log.clients[BERTA], 1);
   const first = log.appended(ANNE, 'entry', [1]);
@@ -215,7 +212,7 @@ streams('a reader that begins starts behind the trim; one that falls behind it i
   assert.is(sync.kind === 'failed' && sync.code, 'ERR_TRIMMED');
 });
 
-/** The client goes on under a projection in which every replica of the log was lost, until it looks again. */
+/** Gives the client an outdated projection in which every replica is lost, until it refreshes. */
 function fallBehind(client: LogClient): void {
   const { map } = client;
   const ranges = [{ from: 0, extents: [{ chain: [], start: 0 }] }];
@@ -233,38 +230,35 @@ function fallBehind(client: LogClient): void {
   });
 }
 
-/** What a procedure returns that waits for no other thread, within a flight of an earlier projection. */
+/** Returns the result of a procedure that must finish without waiting, and therefore within one flight. */
 function atOnce<T>(procedure: Procedure<T>, answer?: Answer): T {
   const step = answer === undefined ? procedure.next() : procedure.next(answer);
   assert.ok(step.done, 'the entry is there');
   return step.value as T;
 }
 
-streams(
-  'only the latest projection says that a position is lost, whichever thread reads it',
-  () => {
-    const log = calmLog();
-    for (let i = 0; i < 9; i++) log.appended(ANNE, `entry ${i}`, [1]);
-    const berta = log.clients[BERTA];
-    const reader = new StreamReader(berta, 1);
+streams('only the latest projection can report a position as lost, on every read path', () => {
+  const log = calmLog();
+  for (let i = 0; i < 9; i++) log.appended(ANNE, `entry ${i}`, [1]);
+  const berta = log.clients[BERTA];
+  const reader = new StreamReader(berta, 1);
 
-    const syncing = reader.sync();
-    const question = syncing.next().value as Call;
-    const answer = log.ran(BERTA, () => call(question));
-    fallBehind(berta);
-    assert.is(atOnce(syncing, answer), 8);
+  const syncing = reader.sync();
+  const question = syncing.next().value as Call;
+  const answer = log.ran(BERTA, () => call(question));
+  fallBehind(berta);
+  assert.is(atOnce(syncing, answer), 8);
 
-    fallBehind(berta);
-    const seen: Position[] = [];
-    assert.is(atOnce(reader.play(({ position }) => seen.push(position))), 9);
-    assert.equal(seen, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
+  fallBehind(berta);
+  const seen: Position[] = [];
+  assert.is(atOnce(reader.play(({ position }) => seen.push(position))), 9);
+  assert.equal(seen, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
 
-    fallBehind(berta);
-    assert.is(readComplete(berta, 3)?.kind, 'data');
+  fallBehind(berta);
+  assert.is(readComplete(berta, 3)?.kind, 'data');
 
-    fallBehind(berta);
-    assert.is(new EntryLoader(berta).tryLoad(3), 'nothing');
-  },
-);
+  fallBehind(berta);
+  assert.is(new EntryLoader(berta).tryLoad(3), 'nothing');
+});
 
 streams.run();
