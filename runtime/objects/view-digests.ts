@@ -1,4 +1,7 @@
-/** Compares this thread's views with each checkpoint. If digests differ, apply() is not deterministic. */
+/**
+ * Detects a non-deterministic apply(). At each checkpoint mark, this thread computes a digest of its views.
+ * When the checkpoint record arrives, the digests are compared with the ones that its writer stored.
+ */
 import { TangoError } from '../../common/tango-error.ts';
 import type { CheckpointIndex } from './base/checkpoint-index.ts';
 import type { ObjectPlayer } from './base/object-binding.ts';
@@ -10,13 +13,13 @@ import type { ViewsLink } from './playback/thread-context.ts';
 import { type Position, type Procedure, Turns } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 
-/** Larger states are not compared: encoding them would hold up every thread. */
+/** Larger states are not compared, because encoding them would delay every thread. */
 const COMPARED_BYTES_MAX = 64 * 1024;
-/** A checkpoint that ends does so soon after its mark. */
+/** How many marks are remembered. A checkpoint that completes does so soon after its mark. */
 const MARKS_MAX = 4;
-/** How much is encoded when the mark is played; the rest follows in turns. */
+/** How many bytes are encoded while the mark is played. The remaining views are encoded in the background. */
 const AT_ONCE_BYTES = 64 * 1024;
-/** A look at an empty state takes as long as that of this many bytes. */
+/** The fixed cost of encoding one state, expressed in bytes. */
 const LOOK_BYTES = 512;
 
 type Digests = Map<ObjectId, number>;
@@ -26,12 +29,14 @@ export class ViewDigests {
   readonly #link: ViewsLink;
   readonly #hosted: Hosted;
   readonly #standing: StandingViews;
-  /** By what a checkpoint at the mark covers. `theirs`: of views that were not looked at before it came. */
+  /**
+   * Digests for each mark, keyed by `covered`. `theirs` holds digests that arrived before ours were ready.
+   */
   readonly #marks = new Map<Position, { own: Digests; theirs: Digests }>();
   #covered: Position = 0;
   /** Objects whose state was too large when it was last encoded. */
   readonly #large = new Set<ObjectId>();
-  /** How much was looked at since the last mark. */
+  /** The bytes encoded since the last mark. */
   #looked = 0;
   #isLooking = false;
 
@@ -41,9 +46,9 @@ export class ViewDigests {
     this.#standing = playback.standing((object, player) => this.#look(object, player));
   }
 
-  /** Everything below `covered` is played, and nothing above. */
+  /** Called at a mark, when exactly the entries below `covered` have been played. */
   marked(covered: Position): void {
-    // Those that are left from the last mark stay in front: each gets its turn, however often there is one.
+    // Views left over from the last mark stay first, so every view is checked even with frequent marks.
     for (const [object, { player }] of this.#hosted) {
       if (!this.#large.has(object) && !player.failure()) this.#standing.add(object, player);
     }
@@ -61,7 +66,7 @@ export class ViewDigests {
     this.#link.run(this.#lookAtRest()).then(ended, ended);
   }
 
-  /** Views that differ from the checkpoint fail, now or once they were looked at. */
+  /** Called at a checkpoint record. A view that differs is failed now, or when its digest is computed. */
   checkpointed({ covered, sections }: CheckpointIndex): void {
     const mark = this.#marks.get(covered);
     for (const { object, bytes, digest } of sections) {
@@ -99,7 +104,10 @@ export class ViewDigests {
     player.fail(new TangoError('ERR_CORRUPT', `${text}: ${where}`, details));
   }
 
-  /** undefined: the state is too large, or cannot be encoded, as the checkpointing thread finds, too. */
+  /**
+   * Returns a view's digest, or undefined if the state is too large or cannot be encoded. The thread that
+   * writes the checkpoint reports encoding errors.
+   */
   #digest(object: ObjectId, player: Player): number | undefined {
     this.#looked += LOOK_BYTES;
     const state = new EncodedState();
@@ -109,7 +117,7 @@ export class ViewDigests {
         for (const piece of pieces) {
           state.add(piece);
           this.#looked += piece.length;
-          // In a state with few references, no piece is empty.
+          // An empty piece means that the state has many references, so it counts as large too.
           if (piece.length > 0 && state.length <= COMPARED_BYTES_MAX) continue;
           this.#large.add(object);
           return undefined;

@@ -1,11 +1,13 @@
 /**
- * What a checkpoint record says (protocol.md#checkpoint): what it covers, where the states are, and what
- * commits above it need to know about the entries below that it does not replace.
+ * The index stored in a checkpoint record (protocol.md#checkpoint). It lists the range that the checkpoint
+ * covers, the location of each object's state, and the facts about earlier entries that are needed to
+ * decide later commits.
  *
  *                 limit             covered = mark + 1                     record
  *   ───────────────┬──────────────────┬───────────────────────────────────┬─────▶
- *    may be trimmed│ kept: snapshots  │ parts of the states, and whatever │ a view starts from the states,
- *                  │ of transactions  │ is appended meanwhile             │ and plays from `covered` on
+ *    may be trimmed│ retained for the │ parts of the states, and whatever │ a view starts from the states,
+ *                  │ snapshots of     │ is appended meanwhile             │ and plays from `covered` on
+ *                  │ transactions     │                                   │
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
@@ -16,27 +18,27 @@ import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts'
 import { SHAPED } from '../values/value-format.ts';
 import type { KnownVerdicts } from './checkpoint-table.ts';
 
-/** Streams from here on belong to objects; an application should use lower ones. */
+/** The id of the directory object. Stream ids from this one up are reserved for objects. */
 export const DIRECTORY_ID: ObjectId = 2 ** 30;
 /** The stream of marks and checkpoint records. */
 export const CHECKPOINTS_ID: ObjectId = DIRECTORY_ID + 1;
 export const FIRST_OBJECT_ID: ObjectId = DIRECTORY_ID + 16;
 
-/** The state of one object. */
+/** Describes the state of one object in a checkpoint. */
 export interface Section {
   readonly object: ObjectId;
   readonly bytes: number;
-  /** Of the encoded state: equal in every thread that has the object open. */
+  /** The checksum of the encoded state. It is the same in every thread that has the object open. */
   readonly digest: number;
-  /** Lowest position of the log that the state refers to; undefined: none. */
+  /** The lowest log position that the state refers to. Absent if the state has no references. */
   readonly lowest?: Position;
   readonly parts: readonly Position[];
 }
 
 export interface CheckpointIndex extends KnownVerdicts {
-  /** The bytes of the values that were appended again for it; undefined: values were left where they are. */
+  /** The total size of the values relocated for this checkpoint. Absent if no relocation ran. */
   readonly relocated?: number;
-  /** One for each object that was changed below `covered`. */
+  /** One section for each object that was changed below `covered`. */
   readonly sections: readonly Section[];
 }
 
@@ -47,7 +49,10 @@ const WHAT = 'the index of a checkpoint';
 const VERDICTS = 4;
 const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
-/** The index as an encoded value, in pieces: each section is a step, and there may be one for each object. */
+/**
+ * Encodes the index as a value, one section at a time. There may be a section for every object, so the
+ * caller can yield to the event loop between pieces.
+ */
 export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
   const { covered, limit, limitBefore, aborted, relocated, sections } = index;
   const values = relocated !== undefined && { relocated };
@@ -56,10 +61,10 @@ export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
     WHAT,
   );
   yield before.subarray(0, -1);
-  // As the head of an array whose elements have a byte each.
+  // Obtain the array header by encoding an array of one-byte elements and dropping the elements.
   const list = encodeValue(new Array(sections.length).fill(0), WHAT);
   yield list.subarray(0, list.length - sections.length);
-  // The names of the index itself are the first ones in the value.
+  // Shape 0 is taken by the property names of the index itself.
   const shapes = [''];
   for (const section of sections) {
     const names = Object.keys(section).join();
@@ -76,7 +81,9 @@ export function* encodingIndex(index: CheckpointIndex): Iterable<Uint8Array> {
   }
 }
 
-/** Throws ERR_CORRUPT if the bytes are not an index, ERR_UNSUPPORTED for an unknown field. */
+/**
+ * Decodes an index. Throws ERR_CORRUPT if the bytes are invalid, and ERR_UNSUPPORTED for an unknown field.
+ */
 export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIndex {
   const index = decodeValue(bytes) as CheckpointIndex | undefined;
   if (hasVerdicts(index) && Array.isArray(index.sections)) {
@@ -90,7 +97,7 @@ export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIn
   throw new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** As decodeIndex, without a look at the sections. */
+/** Decodes only the KnownVerdicts fields of an index and skips the sections. */
 export function decodeVerdicts(bytes: Uint8Array, position: Position): KnownVerdicts {
   const verdicts = decodeFirst(bytes, VERDICTS) as KnownVerdicts | undefined;
   return hasVerdicts(verdicts) ? verdicts : decodeIndex(bytes, position);

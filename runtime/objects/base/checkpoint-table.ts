@@ -1,34 +1,37 @@
-/** What the checkpoints in the log say about commits, sorted: there may be any number of them. */
+/** A sorted table of the commit outcomes (verdicts) that the checkpoints in the log record. */
 
 import type { Position } from '../records/log.ts';
 import { countOf } from '../values/count-of.ts';
 
-/** What a checkpoint record says about the entries in [limit, covered), which it does not replace. */
+/** What a checkpoint record stores about the entries in [limit, covered), which stay in the log. */
 export interface KnownVerdicts {
-  /** The limit in force at `covered`. */
+  /** The limit that was in force at position `covered`, before this checkpoint raised it. */
   readonly limitBefore: Position;
   /** A commit above this record whose snapshot is below `limit` aborts. */
   readonly limit: Position;
   readonly covered: Position;
-  /** Position and index of the aborted commits in [limit, covered), ascending; none is below limitBefore. */
+  /**
+   * The position and index of each aborted commit in [limit, covered), ascending. None is below
+   * limitBefore.
+   */
   readonly aborted: readonly (readonly [Position, number])[];
 }
 
 export interface PlacedVerdicts extends KnownVerdicts {
-  /** Of the checkpoint record. */
+  /** The position of the checkpoint record. */
   readonly position: Position;
 }
 
-/** Records are only ever added: judges of the past rely on it. */
+/** Records are added but never removed, because a Judge that decides older commits may share the table. */
 export class CheckpointTable {
-  /** The highest limit of those that were trimmed. */
+  /** The highest limit among the records that were trimmed. */
   #limitBefore: Position = 0;
-  /** Ascending by position, and the highest limit up to each. */
+  /** The records in position order. `#limits[i]` is the highest limit among records 0 to i. */
   readonly #records: PlacedVerdicts[] = [];
   readonly #limits: Position[] = [];
-  /** Ascending by `covered`: a slow thread may write its record after a later one of another thread. */
+  /** The records ordered by `covered`. The orders differ if a slow thread writes its record late. */
   readonly #byCovered: PlacedVerdicts[] = [];
-  /** No limit in force is higher: usually that is all there is to know. */
+  /** An upper bound for the limit at any position. Most commits can be checked against this alone. */
   highestLimit: Position = 0;
 
   get size(): number {
@@ -52,7 +55,10 @@ export class CheckpointTable {
     this.highestLimit = Math.max(this.highestLimit, one.limit, one.limitBefore);
   }
 
-  /** The highest limit of a record below `position`. Later records tell of those that are trimmed. */
+  /**
+   * Returns the limit in force at `position`, which is the highest limit of any record below it. The limits
+   * of trimmed records are recovered from the `limitBefore` of later records.
+   */
   limitAt(position: Position): Position {
     const first = this.#records[0]?.limitBefore ?? 0;
     const told = this.#byCovered[this.#countCovering(position) - 1]?.limitBefore ?? 0;
@@ -60,23 +66,23 @@ export class CheckpointTable {
     return Math.max(this.#limitBefore, first, told, below);
   }
 
-  /** Whether the commit at `position` took effect; undefined: no checkpoint says so. */
+  /** Returns whether the commit at `position` took effect, or undefined if no checkpoint records it. */
   verdictOf(position: Position, index: number): boolean | undefined {
     const all = this.#byCovered;
     for (let i = this.#countCovering(position); i < all.length; i++) {
-      // The limit in force only rises: those that cover more say nothing of this position either.
+      // The limit never decreases, so later checkpoints do not record this position either.
       if (all[i].limitBefore > position) return undefined;
       if (all[i].limit <= position) return !hasAborted(all[i], position, index);
     }
     return undefined;
   }
 
-  /** The checkpoint that covers most of the log, and at most `most` of it. */
+  /** Returns the checkpoint with the highest `covered` that does not exceed `most`. */
   furthest(most: Position): PlacedVerdicts | undefined {
     return this.#byCovered[this.#countCovering(most) - 1];
   }
 
-  /** A table of all records in this one and in `others`, for what is judged by this one. */
+  /** Returns the union of this table and `others`. This table is not modified. */
   with(others: CheckpointTable): CheckpointTable {
     if (this.size === 0 && this.#limitBefore === 0) return others;
     const all = new CheckpointTable();
@@ -85,7 +91,7 @@ export class CheckpointTable {
     return all;
   }
 
-  /** This table, or one without the records below `trimmed`, for what is judged from there on. */
+  /** Returns a table without the records below `trimmed`, valid for commits from that position on. */
   from(trimmed: Position): CheckpointTable {
     if (this.size === 0 || this.#records[0].position >= trimmed) return this;
     const rest = new CheckpointTable();
@@ -94,7 +100,7 @@ export class CheckpointTable {
     return rest;
   }
 
-  /** How many cover `position` at most. */
+  /** Counts the records whose `covered` is at most `position`. */
   #countCovering(position: Position): number {
     return countOf(this.#byCovered, ({ covered }) => covered <= position);
   }

@@ -1,10 +1,13 @@
-/** Objects that are played and read but never changed: in history, and for a checkpoint. */
+/** Creates read-only objects that are not connected to the live log, for snapshots and checkpoints. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { type NewObject, newObject, type ObjectType } from './object-type.ts';
 
-/** An object at its beginning. Changing it fails with ERR_UNSUPPORTED. Throws ERR_INVALID_ARGUMENT. */
+/**
+ * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws
+ * ERR_INVALID_ARGUMENT if the constructor fails.
+ */
 export function detachedObject<O>(
   type: ObjectType<O>,
   id: ObjectId,

@@ -1,4 +1,4 @@
-/** What an object and its host know about each other. */
+/** The two interfaces between an object and the runtime of its thread. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Durability } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
@@ -10,42 +10,66 @@ import type { RecordOutcome } from './playback-listener.ts';
 import type { Player } from './player.ts';
 import type { Participant } from './trials.ts';
 
-/** The view of an object, for playback and for transactions. */
+/** The object's side: how playback and transactions access its view. */
 export interface ObjectPlayer extends Player, Participant {
   freeze(): FrozenBytes;
-  /** False: it has an effect on every view, so what other threads have changed does not matter. */
+  /** Returns false if the operation changes every possible view, so the view need not catch up to check. */
   mayLackEffect(operation: unknown): boolean;
-  /** Why the view can no longer be trusted; undefined: it can. */
+  /** Returns the error that made the view unusable, or undefined if the view is healthy. */
   failure(): TangoError | undefined;
-  /** From now on every read throws `error`. */
+  /** Marks the view as failed. Every later read throws `error`. */
   fail(error: TangoError): void;
-  /** The object was dropped: calls on it throw `error`, and its state is released. */
+  /** Releases the state of a dropped object. Every later call throws `error`. */
   drop(error: TangoError): void;
 }
 
-/** What connects an object with the log. Made by `tango.object`. */
+/**
+ * Connects an object to the log. `tango.object` creates the binding and passes it to the object's
+ * constructor. A subclass of {@link TangoObject} that has its own constructor must pass the binding to
+ * `super`.
+ *
+ * @example
+ * ```js
+ * class Gauge extends TangoObject {
+ *   constructor(binding) {
+ *     super(binding);
+ *     this.unit = binding.options?.unit;
+ *   }
+ *   apply() {}
+ *   checkpoint() {}
+ *   restore() {}
+ * }
+ * console.log((await tango.object(Gauge, 'heat', { unit: 'K' })).unit); // K
+ * ```
+ */
 export interface ObjectBinding {
+  /** @internal The object's id. */
   readonly id: ObjectId;
+  /** The object's name, as passed to `tango.object`. */
   readonly name: string;
-  /** The options with which `tango.object` was called; undefined: none. */
+  /** The options that were passed to `tango.object`, or `undefined` if there were none. */
   readonly options: unknown;
-  /** The object that keeps this one, if there is one. See ObjectType. */
+  /** @internal The container object that stores this object, if any. See ObjectType.keeper. */
   readonly keeper?: unknown;
-  /** Sessions of threads; undefined where nothing can be changed: in history. */
+  /** @internal The thread's sessions. Undefined for a read-only object. */
   readonly sessions: Sessions | undefined;
-  /** undefined in history, where nothing falls due. */
+  /** @internal The clock for deadlines. Undefined for a read-only object, in which nothing expires. */
   readonly time: ObjectTime | undefined;
-  /** Hands over the object's view: only the binding may change it. */
+  /** @internal Registers the object's view. From then on, only the runtime changes the view. */
   bind(player: ObjectPlayer): void;
-  /** Called before a read. `key`: what the read depends on; undefined: the whole object. */
+  /** @internal Brings the view up to date before a read of `key`, or of the whole object if undefined. */
   read(key: unknown): void;
-  /** Whether the body of a transaction runs, be it of another log: it cannot wait, and failures end it. */
+  /**
+   * @internal Returns true while a transaction function of any log is running. Such a function cannot wait,
+   *   and errors must be thrown into it synchronously.
+   */
   isInBody(): boolean;
-  /** Plays on if other threads have dropped objects: changes do so by themselves. */
+  /** @internal Catches up if other threads have dropped objects. Changes do this automatically. */
   learnDrops(): void;
   /**
-   * Resolves to undefined if the result is not asked for. `term`: of the thread's session, by default the
-   * present one. `operation`: that of the update, if it is at hand.
+   * @internal Appends an update. Resolves to its outcome, or to undefined if `asksResult` is false.
+   * @param term The session term under which the change is made. Defaults to the current term.
+   * @param operation The operation before encoding, if the caller has it.
    */
   change(
     update: Update,
@@ -53,27 +77,30 @@ export interface ObjectBinding {
     term?: number,
     operation?: unknown,
   ): Promise<RecordOutcome | undefined>;
+  /** @internal Appends an update and blocks. Returns the result of apply() if `asksResult` is true. */
   changeSync(update: Update, asksResult: boolean, term?: number, operation?: unknown): unknown;
+  /** @internal Runs `body` as a transaction, or as part of the running transaction. */
   transact<T>(body: () => T): Promise<T>;
+  /** @internal The blocking variant of transact(). */
   transactSync<T>(body: () => T): T;
-  /** Resolves to what `read` finds after a change, as soon as it finds something. */
+  /** @internal Calls `read` after each change, and resolves to its first result that is not undefined. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T>;
   /**
-   * Delays `result` until what it was read from is durable, if the object's durability asks for that.
-   * undefined for a log in memory.
+   * @internal Delays `result` until the state it was read from is durable, if the object's durability
+   *   requires that. Undefined for an in-memory log.
    */
   readonly told: (<T>(result: Promise<T>) => Promise<T>) | undefined;
-  /** What `calls` begins has this durability instead of the object's, if there is one. */
+  /** @internal Runs `calls` with `durability`, if given, in place of the object's durability. */
   withDurability<T>(durability: Durability | undefined, calls: () => T): T;
-  /** Identifies this thread's log client, and is never used twice; 0 where nothing can be changed. */
+  /** @internal The unique id of this thread's log client, or 0 for a read-only object. */
   readonly writer: number;
-  /** The change at a place in the log; undefined: it is trimmed. */
+  /** @internal Reads the update at a location in the log. Returns undefined if it was trimmed. */
   updateAt(at: LogReference): Update | undefined;
-  /** Resolves after the event loop has had a turn. */
+  /** @internal Resolves on a later tick of the event loop. */
   turn(): Promise<void>;
   /** @internal Settles as `result` does, but yields to the event loop first if that is overdue. */
   inTurns<T>(result: Promise<T>): Promise<T>;
-  /** @internal As Tango.sync. undefined outside a cluster, where every read is up to date. */
+  /** @internal Same as Tango.sync. Undefined outside a cluster, where every read is up to date. */
   readonly syncCluster: (() => Promise<unknown>) | undefined;
   /**
    * @internal Sends this thread's pending changes without waiting for the event loop. Outside a cluster it
@@ -82,6 +109,7 @@ export interface ObjectBinding {
   sendNow(): void;
 }
 
+/** Returns the error for a call that must wait and is therefore not allowed inside a transaction. */
 export function inBody(what: string): TangoError {
   return new TangoError('ERR_UNSUPPORTED', `${what} before a transaction, not in its body`);
 }

@@ -1,15 +1,16 @@
 /**
- * The state of an object as a checkpoint stores it: what the object returned or, if it could not be asked,
- * an earlier state and the changes since.
+ * The format of an object's state in a checkpoint. A state has one of two forms. STATE is what the object
+ * itself returned. HISTORY is used when no working view is available, and holds an earlier state plus the
+ * changes made since.
  *
  *   STATE     slices
- *   HISTORY   one slice: the state before (encoded, or nothing) · changes with their places
+ *   HISTORY   one slice: the earlier state (encoded, or undefined) · changes with their locations
  *
  *   slice     length (32 bits) · a value
  *
- * A tag comes first; if it includes REFERS, the lowest position of the log that the state refers to
- * follows. A state in many slices is neither encoded nor restored in one go: the thread does other work in
- * between.
+ * The first byte is a tag. If the tag includes REFERS, it is followed by the lowest log position that the
+ * state refers to. A state is encoded and restored one slice at a time, so that the thread can do other
+ * work in between.
  */
 
 import { crc32 } from 'node:zlib';
@@ -26,33 +27,49 @@ const HISTORY = 1;
 const REFERS = 2;
 const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
-/** How many references are checked before a piece without bytes is returned, to let others run. */
+/** How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. */
 const REFERENCES_AT_ONCE = 1024;
 const NOTHING = new Uint8Array(0);
 
-/** The operation, encoded, and its place. */
+/** An encoded operation and the fields of its LogReference. */
 type Recorded = [bytes: Uint8Array, position: number, index: number, update: number, from: number];
 
-/** A state that does not change while it is encoded, whatever happens to the view. */
+/**
+ * A point-in-time copy of an object's state, returned by {@link TangoObject.freeze}. It is encoded one
+ * slice at a time while the thread does other work, so it must not be affected by later changes to the
+ * object.
+ */
 export interface FrozenState {
-  /** Each slice has a bounded number of elements. */
+  /** The state as a sequence of encodable values. Keep each slice small: it is encoded in one step. */
   readonly slices: Iterable<unknown>;
-  /** Places in the log that the state refers to; undefined for a step that found none. If missing: none. */
+  /**
+   * The log locations that the state refers to. A lazy iterator may yield `undefined` for a step that found
+   * no location.
+   * @default The result of {@link TangoObject.references}, if the class defines it.
+   */
   readonly references?: Iterable<LogReference | undefined>;
-  /** Called once, when the state is not needed any more. Works in steps. */
+  /**
+   * Releases the copy. Called once, when the copy is no longer needed. The returned iterable is run to its
+   * end, and the thread may do other work between its steps.
+   */
   thaw?(): Iterable<void>;
 }
 
-/** As FrozenState, but for relocating what the state refers to. */
+/** The references of a FrozenState without its slices, used to relocate values. */
 export type FrozenReferences = Pick<Required<FrozenState>, 'references' | 'thaw'>;
 
-/** Builds a view anew from the slices of a state. The old view stays in use until end(). */
+/**
+ * Rebuilds an object's state from slices. Returned by {@link TangoObject.restoring}. The object must keep
+ * serving its old state until {@link end} is called.
+ */
 export interface Restoring {
+  /** Receives the next slice, in the order of {@link FrozenState.slices}. */
   take(slice: unknown): void;
+  /** Called after the last slice. Replaces the object's state with the rebuilt state. */
   end(): void;
 }
 
-/** For a state that is written as a single slice. Throws ERR_UNSUPPORTED for a second one. */
+/** Returns a Restoring for a state that has a single slice. A second slice throws ERR_UNSUPPORTED. */
 export function restoringWhole(restore: (state: unknown) => void): Restoring {
   const slices: unknown[] = [];
   return {
@@ -63,21 +80,21 @@ export function restoringWhole(restore: (state: unknown) => void): Restoring {
   };
 }
 
-/** As FrozenState, but in bytes: joined, they are what encodeState() returns. Pieces may be empty. */
+/** An encoded FrozenState. The concatenated pieces form the stored state. Pieces may be empty. */
 export interface FrozenBytes {
   readonly pieces: Iterable<Uint8Array>;
   thaw?(): Iterable<void>;
 }
 
-/** As in FrozenState: only the lowest position of each reference is needed. */
+/** The references of a FrozenState, reduced to the one field that encoding needs. */
 type References = Iterable<Pick<LogReference, 'from'> | undefined>;
 
-/** A state in one slice. */
+/** Encodes a state as a single slice. */
 export function encodeState(state: unknown, what: string, references: References = []): Uint8Array {
   return joinedPieces(encodeFrozen({ slices: [state], references }, what));
 }
 
-/** Encodes slices one after the other. Throws ERR_INVALID_ARGUMENT for what cannot be encoded. */
+/** Encodes the header and then each slice. Throws ERR_INVALID_ARGUMENT if a slice cannot be encoded. */
 export function* encodeFrozen(
   { slices, references = [] }: { slices: Iterable<unknown>; references?: References },
   what: string,
@@ -104,22 +121,22 @@ export function joinedPieces(pieces: Iterable<Uint8Array>): Uint8Array {
   return whole;
 }
 
-/** The lowest position of the log that the state refers to; Infinity: none. */
+/** Returns the lowest log position that the state refers to, or Infinity if it has no references. */
 export function lowestOfState(state: Uint8Array): Position {
   if ((state[0] & REFERS) === 0) return Number.POSITIVE_INFINITY;
   return new DataView(state.buffer, state.byteOffset).getFloat64(1, true);
 }
 
-/** What a state is restored into. */
+/** The view that restoreState() writes to. */
 export interface Restorable {
-  /** Makes the view as it was before its first change. */
+  /** Resets the view to its initial state. */
   reset(): void;
   restoring(): Restoring;
   /** Applies an encoded operation. */
   apply(bytes: Uint8Array, at: LogReference): void;
 }
 
-/** Throws ERR_CORRUPT if the bytes are not a state. */
+/** Loads a stored state of either form into a view. Throws ERR_CORRUPT if the bytes are invalid. */
 export function restoreState(bytes: Uint8Array, into: Restorable): void {
   if (isInSlices(bytes)) {
     const restoring = into.restoring();
@@ -134,7 +151,7 @@ export function restoreState(bytes: Uint8Array, into: Restorable): void {
   }
 }
 
-/** An earlier state, if there is one, and the changes since. */
+/** Decodes a HISTORY state into the earlier state, if any, and the changes made since. */
 function historyIn(state: Uint8Array): [before: Uint8Array | undefined, changes: Recorded[]] {
   return slicesIn(state)[0] as [Uint8Array | undefined, Recorded[]];
 }
@@ -146,16 +163,18 @@ function slicesIn(state: Uint8Array): unknown[] {
   return slices;
 }
 
-/** Takes the bytes of a state as they arrive, and returns its slices. */
+/** Splits a stored state into slices incrementally, as its bytes arrive. */
 export class StateReader {
   #tag: number | undefined;
-  /** Of an incomplete slice, and joined once it is complete: one slice may be all of a large state. */
+  /** The chunks of an incomplete slice. They are joined only once, because a slice may be very large. */
   #rest: Uint8Array[] = [];
   #restBytes = 0;
-  /** How many bytes there have to be before anything can be read. */
+  /** How many bytes must be buffered before parsing can continue. */
   #needed = 0;
 
-  /** The slices that these bytes complete, still encoded; they refer to the bytes. */
+  /**
+   * Consumes `bytes` and yields each completed slice, still encoded. A slice may share memory with `bytes`.
+   */
   *read(bytes: Uint8Array): Iterable<Uint8Array> {
     this.#rest.push(bytes);
     this.#restBytes += bytes.length;
@@ -173,7 +192,9 @@ export class StateReader {
     this.#restBytes = rest.length;
   }
 
-  /** Where the head or the next slice ends, or at least what tells that. */
+  /**
+   * Returns the end of the header or of the next slice. If the length field is incomplete, returns its end.
+   */
   #endOfNext(rest: Uint8Array): number {
     if (this.#tag === undefined) return (rest[0] & REFERS) === 0 ? 1 : 1 + LOWEST_BYTES;
     if (rest.length < LENGTH_BYTES) return LENGTH_BYTES;
@@ -187,18 +208,21 @@ export class StateReader {
   }
 }
 
-/** Given the first bytes of a state: whether a StateReader returns slices of the state, and not changes. */
+/** Returns true if the state has the form STATE and false for HISTORY. Only the first byte is needed. */
 export function isInSlices(state: Uint8Array): boolean {
   return (state[0] & ~REFERS) === STATE;
 }
 
-/** Stands in for an object whose class this thread does not have, or whose view has failed here. */
+/**
+ * Records the changes of an object without applying them. It replaces the view when this thread does not
+ * have the object's class, or when the view has failed.
+ */
 export class RecordedHistory {
   readonly #refers: boolean;
   #before: Uint8Array | undefined;
   #changes: Recorded[] = [];
 
-  /** `refers`: the object may keep any of its places in the log, and this thread does not know which. */
+  /** @param refers Whether the object stores log references. If so, any change may be referenced. */
   constructor(refers = false) {
     this.#refers = refers;
   }
@@ -216,22 +240,22 @@ export class RecordedHistory {
     return joinedPieces([headOf(HISTORY, lowest), sliceOf(content)]);
   }
 
-  /** Goes on with the changes that a checkpoint had: one within the other would become ever deeper. */
+  /** Loads a stored state. A HISTORY state is extended, not nested, so that the depth stays bounded. */
   restore(state: Uint8Array): void {
     [this.#before, this.#changes] = isInSlices(state) ? [state, []] : historyIn(state);
   }
 }
 
-/** The digest of a state that says nothing about the view: it was copied from the log, not asked for. */
+/** The digest of a HISTORY state. Such a state is copied from the log and cannot be compared with a view. */
 export const NO_DIGEST = -1;
 
-/** A state that is written into a checkpoint. */
+/** Collects the pieces of a state for a checkpoint, and computes their length and digest. */
 export class EncodedState {
   readonly pieces: Uint8Array[] = [];
   length = 0;
   #crc = 0;
 
-  /** The head is in the first piece that is not empty. */
+  /** Appends a piece. The first non-empty piece must contain the header. */
   add(piece: Uint8Array): void {
     if (piece.length === 0) return;
     this.pieces.push(piece);

@@ -1,34 +1,37 @@
-/** What an object with deadlines needs of its thread. apply() uses nothing of it but watch(). */
+/** The thread services used by objects that have deadlines. apply() may call only watch(). */
 import type { ObjectId } from '../records/record.ts';
 
-/** An object that deletes what is due without being asked. */
+/** An object whose expired entries are deleted in the background. */
 export interface Swept {
   readonly id: ObjectId;
   readonly object: unknown;
-  /** False: it need not be looked at until it calls watch() again. */
+  /** Returns false if the object needs no more sweeps until it calls watch() again. */
   keepsWatch(): boolean;
-  /** Deletes a slice of what is due. Resolves to whether it should be called again at once. */
+  /** Deletes one batch of expired entries. Resolves to true if it should be called again immediately. */
   sweep(): Promise<boolean>;
 }
 
-/** One run of the body of a transaction. */
+/** One attempt of a transaction function. */
 export interface RunningBody {
-  /** Whether a body runs within it, whose changes may be taken back. */
+  /** True while a nested transaction function runs. Its changes may be rolled back separately. */
   readonly isInPart: boolean;
-  /** Runs `task` as the last step of the outermost body, unless that throws. */
+  /** Runs `task` as the last step of the outermost transaction function, unless that function throws. */
   atEnd(task: () => void): void;
-  /** Makes changes that the application has not asked for: they do not decide whether it waits for a disk. */
+  /** Makes housekeeping changes, which do not affect whether the transaction waits for the disk. */
   unasked(changes: () => void): void;
 }
 
 export interface ObjectTime {
-  /** undefined: no body of this log runs. */
+  /** The running transaction of this log, or undefined if there is none. */
   readonly body: RunningBody | undefined;
-  /** Whether the body that runs must not change anything. */
+  /** True if the running transaction is read-only. */
   readonly isReadOnly: boolean;
-  /** Date.now(); in a body, when its attempt began. Nothing is due for apply(), which gets -Infinity. */
+  /**
+   * Returns Date.now(), or the start of the attempt in a transaction. Inside apply() it returns -Infinity,
+   * so that nothing counts as expired.
+   */
   now(): number;
-  /** Plays on if there may be deadlines in the log, but does not wait for this thread's own changes. */
+  /** Catches up if the log may contain new deadlines. Does not wait for this thread's pending changes. */
   learnDeadlines(): void;
   /** See Transactions.inBackground. */
   inBackground(body: () => void, ended: (error?: unknown) => void): void;

@@ -1,31 +1,52 @@
-/** Classes of objects, and the names that objects have. */
+/** Object classes: validation of types and names, instantiation, and comparison of options. */
 import { isDeepStrictEqual } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
-/** A class of objects. A name belongs to one type for ever, identified by `typeName` or the class's name. */
+/**
+ * A class that can be passed to `tango.object`, normally a subclass of {@link TangoObject}.
+ *
+ * An object's name is bound to one type until the object is dropped. Opening the name with another type
+ * fails with `ERR_TYPE_MISMATCH`. The type is identified by {@link typeName}.
+ *
+ * @typeParam O The type of the instances.
+ */
 export interface ObjectType<O> {
+  /** Creates an instance. `tango.object` calls the constructor; do not call it yourself. */
   new (binding: ObjectBinding): O;
+  /**
+   * The name that identifies the type in the log, 1 to 1,024 bytes long. Define it as a static field, so
+   * that the class can be renamed or minified.
+   * @default The name of the class.
+   */
   readonly typeName?: string;
+  /** The name of the class, which JavaScript sets. Used if {@link typeName} is absent. */
   readonly name: string;
+  /** The prototype of the class. It must have `apply`, `checkpoint` and `restore`. */
   readonly prototype: object;
-  /** How a change feed describes an operation; default: as apply() gets it. */
+  /**
+   * Converts an operation to the form in which `tango.changes()` reports it. Define it as a static method.
+   * @default The feed reports the operation as `apply()` receives it.
+   */
   describe?(operation: unknown): unknown;
-  /** The class whose only object keeps all objects of this class, by name: they have no own streams. */
+  /**
+   * @internal The container class. One container object stores all objects of this class by name, so they
+   *   have no streams of their own.
+   */
   readonly keeper?: ObjectType<ObjectKeeper>;
-  /** For a keeper: which of its objects an operation changes and how, in the form of `describe`. */
+  /** @internal For a container class: lists the objects that an operation changes, each with its change. */
   parts?(operation: unknown): [name: string, operation: unknown][];
 }
 
-/** An object that contains others, which exist as long as there is something in them. */
+/** A container for other objects. A contained object takes up space only while it is not empty. */
 export interface ObjectKeeper {
-  /** The object of that name, the same one as long as it is referred to. Made with `keeper`: this. */
+  /** Returns the contained object `name`. The instance is reused for as long as it is referenced. */
   part<O extends object>(type: ObjectType<O>, name: string): O;
 }
 
-/** A name that no application can give. */
+/** Returns the reserved name of a container object. */
 export function keeperName(keeper: ObjectType<unknown>): string {
   return `\0${typeNameOf(keeper)}`;
 }
@@ -36,12 +57,12 @@ export function typeNameOf(type: ObjectType<unknown>): string {
   return type.typeName ?? type.name;
 }
 
-/** Whether views of the class keep places in the log, which means that it has references(). */
+/** Returns true if the class defines references(), which means that its views store log locations. */
 export function keepsReferences(type: ObjectType<unknown>): boolean {
   return 'references' in type.prototype;
 }
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Validates an object class and an object name. Throws ERR_INVALID_ARGUMENT. */
 export function checkObject(type: unknown, name: unknown): void {
   if (!isObjectType(type)) {
     const expected = isOfOtherCopy(type)
@@ -57,7 +78,7 @@ export function checkObject(type: unknown, name: unknown): void {
   checkName(name);
 }
 
-/** Throws ERR_INVALID_ARGUMENT. */
+/** Validates an object name and returns it. Throws ERR_INVALID_ARGUMENT. */
 export function checkName(name: unknown): string {
   if (isName(name)) return name;
   throw invalid('name', name, `a string of at most ${NAME_BYTES_MAX} bytes`);
@@ -65,7 +86,7 @@ export function checkName(name: unknown): string {
 
 const METHODS = ['apply', 'checkpoint', 'restore'];
 
-/** Whether objects can be made of it: TangoObject itself lacks the methods. */
+/** Returns true for a concrete object class. TangoObject itself lacks the required methods. */
 function isObjectType(type: unknown): type is ObjectType<unknown> {
   if (typeof type !== 'function') return false;
   if ('keeper' in type) return true;
@@ -74,7 +95,7 @@ function isObjectType(type: unknown): type is ObjectType<unknown> {
   return METHODS.every((method) => typeof Reflect.get(prototype, method) === 'function');
 }
 
-/** Whether the class extends a TangoObject that is not the one here. */
+/** Returns true if the class extends the TangoObject of another installed copy of tangolog. */
 function isOfOtherCopy(type: unknown): boolean {
   if (typeof type !== 'function' || type.prototype instanceof ReplicatedObject) return false;
   for (let one = Object.getPrototypeOf(type); one !== null; one = Object.getPrototypeOf(one)) {
@@ -92,7 +113,10 @@ export interface NewObject<O> {
   readonly player: ObjectPlayer;
 }
 
-/** If the constructor throws anything but a TangoError, that is the `cause` of an ERR_INVALID_ARGUMENT. */
+/**
+ * Instantiates an object class and returns the object with its view. If the constructor throws anything
+ * other than a TangoError, that error becomes the `cause` of an ERR_INVALID_ARGUMENT.
+ */
 export function newObject<O>(
   type: ObjectType<O>,
   bindingOf: (host: (player: ObjectPlayer) => void) => ObjectBinding,
@@ -112,12 +136,15 @@ export function newObject<O>(
   }
 }
 
-/** Functions are equal if their source texts are, since a repeated call creates new functions. */
+/** Compares options deeply. Functions are compared by source text, since each call creates new closures. */
 export function sameOptions(one: unknown, other: unknown): boolean {
   return isDeepStrictEqual(withTexts(one ?? {}), withTexts(other ?? {}));
 }
 
-/** `copies`: a codec may contain itself, for example parts of a schema that refer to the whole. */
+/**
+ * Copies a value, replacing each function with its source text. `copies` handles cycles, which a codec with
+ * a recursive schema may contain.
+ */
 function withTexts(value: unknown, copies = new Map<object, object>()): unknown {
   if (typeof value === 'function') return { text: String(value) };
   if (typeof value !== 'object' || value === null) return value;
@@ -131,7 +158,7 @@ function withTexts(value: unknown, copies = new Map<object, object>()): unknown 
   return copy;
 }
 
-/** Throws ERR_TYPE_MISMATCH. */
+/** Throws ERR_TYPE_MISMATCH if the requested type name differs from the stored one. */
 export function checkType(name: string, asked: string, type: string): void {
   if (asked === type) return;
   const text = `the object is of another type: name=${name}, type=${type}`;

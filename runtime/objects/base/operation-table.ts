@@ -1,12 +1,12 @@
-/** The operations that a built-in type knows: arrays that begin with a code (docs/reference/format.md). */
+/** Validates the operations of a built-in type: arrays that start with a code (docs/reference/format.md). */
 import { type UnknownFormatError, unknownFormat } from '../../../common/unknown-format.ts';
 
-/** For an operation that ends in any number of values. */
+/** The maximum length of an operation that ends in any number of values. */
 export const ANY_LENGTH = Number.POSITIVE_INFINITY;
 
 export class OperationTable {
   readonly #type: string;
-  /** By code, the most elements that an operation has, its code included. A further one is unknown, too. */
+  /** The maximum array length for each code. A longer operation counts as an unknown format. */
   readonly #lengths: Readonly<Record<number, number>>;
 
   constructor(type: string, lengths: Readonly<Record<number, number>>) {
@@ -21,7 +21,7 @@ export class OperationTable {
     throw this.unknown(operation);
   }
 
-  /** Names the code and the length, but none of the application's data. */
+  /** Builds the error for an unknown operation. It includes the code and length, but no application data. */
   unknown(operation: unknown): UnknownFormatError {
     const type = `type=${this.#type}`;
     if (!Array.isArray(operation)) {

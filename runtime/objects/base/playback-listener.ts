@@ -1,10 +1,10 @@
-/** What a pass over the log reports. */
+/** The callbacks through which playback reports its progress. */
 
 import type { Position, Procedure } from '../records/log.ts';
 import type { Mark, RecordBatch } from '../records/record.ts';
 import type { CheckpointIndex } from './checkpoint-index.ts';
 
-/** What became of a record. A change by itself has what apply() returned as its only result. */
+/** The outcome of a record. `results` holds what apply() returned for each update. */
 export type RecordOutcome =
   | { readonly committed: true; readonly results: readonly unknown[] }
   | { readonly committed: false };
@@ -18,14 +18,14 @@ export function resultOf(outcome: RecordOutcome | undefined): unknown {
 }
 
 export interface PlaybackListener {
-  /** An entry that was read from the log has been played. */
+  /** Called after an entry that was read from the log has been played. */
   played(batch: RecordBatch, outcomes: readonly RecordOutcome[]): void;
-  /** Everything up to the mark at `position` is played, and nothing above it. */
+  /** Called when playback has reached the mark at `position` and has played nothing above it. */
   marked(mark: Mark, writer: number, position: Position): void;
   checkpointed(index: CheckpointIndex): void;
-  /** False: an entry below the tail is needed, and a jump to a checkpoint would skip it. */
+  /** Returns false if playback must not skip to a checkpoint, because an earlier entry is still needed. */
   mayJump(): boolean;
-  /** The views are at `position`, far from the tail: ends when it makes sense to go on. */
+  /** Called when the views are at `position`, far behind the tail. Playback waits for it to return. */
   farBehind(position: Position): Procedure<void>;
 }
 

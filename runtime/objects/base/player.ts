@@ -1,37 +1,43 @@
-/** What playback brings up to date, and what it passes on with each change. */
+/** The interface through which playback updates a view. */
 import type { LogReference } from '../records/log-reference.ts';
 import type { Update } from '../records/record.ts';
 import type { FrozenBytes, FrozenReferences } from './object-state.ts';
 import type { EarlierRemovals } from './state-growth.ts';
 
-/** Where a change takes effect. It may be kept, to read later what is there. */
+/**
+ * The location of a change in the log, passed to {@link TangoObject.apply}. An object may store the
+ * location instead of the data, and read the operation later with {@link TangoObject.operationAt}.
+ *
+ * While a transaction applies a change speculatively, the change has no location yet, and `position` is
+ * `Number.MAX_SAFE_INTEGER`.
+ */
 export interface ApplyContext extends LogReference {}
 
-/** A view. Throws nothing: an object keeps its failures to itself. */
+/** The view of one object. apply() and restore() never throw: the object records its own failures. */
 export interface Player {
-  /** Incarnation of the thread whose change was played last. */
+  /** The incarnation of the thread whose change was played last. */
   writer?: number | undefined;
   apply(update: Update, at: ApplyContext): unknown;
   state(): Uint8Array;
   restore(state: Uint8Array): void;
-  /** As state(), but in steps; missing: the state is short. */
+  /** Encodes the state incrementally. If this method is absent, state() is used. */
   freeze?(): FrozenBytes;
-  /** As restore(), for a state in slices, each encoded. Nothing is changed before end(). */
+  /** Restores the state incrementally from encoded slices. The view does not change until end(). */
   restoring?(): { take(slice: Uint8Array): void; end(): void };
-  /** Places in the log that the view refers to; missing: none. */
+  /** Returns the log locations that the view refers to. */
   references?(): Iterable<LogReference>;
-  /** As references(), of the view as it is now, up to thaw(); undefined: none. */
+  /** Returns a point-in-time copy of references(), valid until thaw(), or undefined if there are none. */
   frozenReferences?(): FrozenReferences | undefined;
-  /** The update that puts the one at `at` into the log again; undefined: it is not known here. */
+  /** Returns an update that appends the value at `at` again, or undefined if the view cannot provide one. */
   relocated?(update: Update, at: LogReference): Update | undefined;
   /**
-   * Estimates by how many bytes the update would grow the encoded state of the current view; see
-   * state-growth.ts. undefined: unknown, as for a class of the application or a failed view. May read a value
-   * from the log, so it must not be called in apply() or in a transaction body. The result includes
-   * what the `earlier` updates free.
+   * Estimates how many bytes the update would add to the encoded state, including what the `earlier`
+   * updates free; see state-growth.ts. Returns undefined if there is no estimate, as for an application
+   * class or a failed view. It may read a value from the log, so do not call it in apply() or in a
+   * transaction.
    */
   growthOf?(update: Update, earlier?: EarlierRemovals): number | undefined;
-  /** The number of elements in the view, without catching up. O(1). undefined: it is not a collection. */
+  /** Returns the number of elements in O(1), without catching up. Undefined if this is not a collection. */
   count?(): number | undefined;
   /** The earliest expiry deadline in the view; Infinity if there is none. */
   nextDeadline?(): number;

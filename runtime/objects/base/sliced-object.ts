@@ -1,11 +1,11 @@
-/** Objects of many elements, whose state is encoded and restored in slices. */
+/** The base class of collections whose state is encoded and restored in slices. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { Role } from '../values/value-encoder.ts';
 import type { ObjectBinding } from './object-binding.ts';
 import type { FrozenState, Restoring } from './object-state.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
-/** In a slice: encoding them takes a fraction of a millisecond, unless they are large. */
+/** Elements per slice. A slice takes a fraction of a millisecond to encode, unless its elements are large. */
 const SLICE_ELEMENTS = 64;
 
 export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation> {
@@ -14,7 +14,7 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
     super(binding);
     const { checkpoint, restore } = SlicedObject.prototype;
     if (this.checkpoint === checkpoint && this.restore === restore) return;
-    // An override would not be called, and what it keeps would be lost with the next checkpoint.
+    // Checkpoints never call these two methods, so state added by an override would be lost.
     const text =
       'a class that adds to the state of this one must override freeze() and restoring()';
     throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });
@@ -42,7 +42,7 @@ export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation
   }
 }
 
-/** The elements, this many at a time. */
+/** Groups elements into arrays of at most SLICE_ELEMENTS. */
 export function* slicesOf<T>(elements: Iterable<T>): Iterable<T[]> {
   let slice: T[] = [];
   for (const element of elements) {

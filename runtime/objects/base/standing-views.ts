@@ -1,23 +1,29 @@
-/** Views to be looked at as they are at one position, however many there are, while the thread goes on. */
+/**
+ * Visits a set of views as they were at one log position, without stopping playback. The views are visited
+ * one at a time in the background. A view that is about to change is visited immediately, before the
+ * change.
+ */
 import { type Procedure, pause } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Player } from './player.ts';
 
-/** How long a look waits for changes that are made on trial. */
+/** How long to wait before retrying while a transaction has speculative changes in the views. */
 const TRIAL_PAUSE_MS = 0.05;
 
 export class StandingViews {
   readonly #tryLook: (body: () => void) => boolean;
   readonly #look: (object: ObjectId, player: Player) => void;
   readonly #unfinished: Set<StandingViews>;
-  /** Those that were not looked at yet. Set here only. */
+  /** The views that have not been visited yet. Only this class assigns the field. */
   left = new Map<ObjectId, Player>();
-  /** Goes on where it was: the beginning of a map from which much was deleted is slow to find. */
+  /** A long-lived iterator over `left`. A new iterator would have to skip all the deleted entries first. */
   #order = this.left.keys();
 
   /**
-   * @internal Use `Playback.standing`. It is in `unfinished` at least while views are left. `tryLook` runs
-   * its argument, unless the views are not at rest.
+   * @internal Use `Playback.standing`.
+   * @param unfinished A set that contains this instance at least while it has unvisited views.
+   * @param tryLook Runs its argument if the views are not being changed, and returns whether it did.
+   * @param look The visitor, called once for each view.
    */
   constructor(
     unfinished: Set<StandingViews>,
@@ -34,14 +40,14 @@ export class StandingViews {
     this.#unfinished.add(this);
   }
 
-  /** From now on these are left, and no others. */
+  /** Replaces the set of unvisited views. */
   begin(players: ReadonlyMap<ObjectId, Player> = new Map()): void {
     this.left = new Map(players);
     if (players.size > 0) this.#unfinished.add(this);
     this.#order = this.left.keys();
   }
 
-  /** BEFORE the view changes: it is looked at now. */
+  /** Visits the view if it is still unvisited. Must be called BEFORE the view changes. */
   changing(object: ObjectId): void {
     if (this.left.size === 0) this.#unfinished.delete(this);
     const player = this.left.get(object);
@@ -50,7 +56,7 @@ export class StandingViews {
     this.#look(object, player);
   }
 
-  /** Looks at one of those that are left, while the views are at rest. */
+  /** Visits the next view. The caller must ensure that the views are not being changed. */
   lookAtOne(): void {
     let next = this.#order.next();
     if (next.done) {
@@ -60,7 +66,7 @@ export class StandingViews {
     if (!next.done) this.changing(next.value);
   }
 
-  /** As lookAtOne, at any time. False: there was none. */
+  /** Waits until the views are not being changed, then visits the next one. Returns false if none is left. */
   *look(): Procedure<boolean> {
     while (this.left.size > 0) {
       if (this.#tryLook(() => this.lookAtOne())) return true;

@@ -19,7 +19,7 @@ export const TYPICAL_POSITION = 2 ** 20;
 
 /** The bytes of an update record with one key, excluding the key and the operation. */
 const RECORD_HEADER_BYTES = 17;
-/** Property names beyond this size are probably data, as in a dictionary, and differ between elements. */
+/** Larger lists of property names are probably data, as in a dictionary, and are not counted as shared. */
 const SHARED_NAMES_BYTES_MAX = 256;
 
 /** @internal The hooks are keyed by symbols, so that they cannot collide with an application's methods. */
@@ -31,13 +31,13 @@ export const NEXT_DEADLINE = Symbol();
 /** @internal */
 export const DUE_OPERATIONS = Symbol();
 
-/** The earlier updates in the same log entry that remove data under the same key, and the bytes they free. */
+/** Counts the earlier updates in the same entry that remove data under the same key, and the bytes freed. */
 export interface EarlierRemovals {
   readonly count: number;
   readonly bytes: number;
 }
 
-/** @internal What built-in objects implement for the corresponding methods of Player. */
+/** @internal The hooks that built-in objects implement for the corresponding methods of Player. */
 export interface SizeHooks {
   /** A built-in class that overrides apply() must override this method too: see canEstimateGrowth(). */
   [GROWTH_OF]?(operation: unknown, earlier?: EarlierRemovals): number;
@@ -46,21 +46,23 @@ export interface SizeHooks {
   [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];
 }
 
-/** An estimate is valid only for the apply() of the same class: a subclass may store anything. */
+/**
+ * Returns true if the class that defines apply() also defines the estimate. A subclass may store anything.
+ */
 export function canEstimateGrowth(object: object): boolean {
   let owner = object;
   while (!Object.hasOwn(owner, 'apply')) owner = Object.getPrototypeOf(owner);
   return Object.hasOwn(owner, GROWTH_OF);
 }
 
-/** What counts against the limit, for states of these sizes and `logValueBytes` of values in the log. */
+/** Returns the bytes that count against the data limit, given the state sizes and the values in the log. */
 export function dataBytesOf(states: Iterable<number>, logValueBytes = 0): number {
   let sum = Math.ceil(LOG_VALUE_WEIGHT * logValueBytes);
   for (const bytes of states) sum += bytes + OBJECT_BYTES;
   return sum;
 }
 
-/** The size of a value that is encoded by itself. */
+/** Returns the size of a value that is encoded on its own. */
 export function encodedSize(value: unknown, role: Role = Role.VALUE): number {
   const { start, end } = encoded(value, 'a value', role, 0);
   return end - start;

@@ -1,41 +1,42 @@
 /**
- * Changes of a transaction, made in the views of its thread. An object has a trial for each part of the body
- * that has changed it, one on top of the other, so that a part is taken back alone:
+ * Tracks the speculative changes that a transaction makes in its thread's views. A trial is an undo scope
+ * in one object. A part is a nesting level of the transaction. Each object has a stack of trials, one for
+ * each part that changed it, so that a nested transaction can be rolled back on its own:
  *
- *   part 0   the body           ──▶ trial of a   trial of b
- *   part 1   a body within it   ──▶              trial of b
+ *   part 0   outermost function   ──▶ trial of a   trial of b
+ *   part 1   nested function      ──▶              trial of b
  */
 import { ON_TRIAL } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import type { ApplyContext } from './player.ts';
 
-/** An operation, as the log has it. */
+/** An encoded operation. */
 export type Encoded = Pick<Update, 'bytes' | 'start' | 'end' | 'operation'>;
 
-/** Takes back what was changed on trial, and ends the trial. */
+/** A function that rolls back the speculative changes of one scope and closes the scope. */
 export interface Undo {
   (): void;
   /**
-   * Ends the trial instead, and leaves its changes to the one below. An object whose trials lack this method
-   * has one at a time.
+   * Closes the scope without rolling back, and merges its changes into the enclosing scope. An object whose
+   * Undo lacks this method has only one scope at a time.
    */
   keep?(): void;
 }
 
-/** An Undo for trials that lie on top of each other. `keep`: what is left to do; by default nothing. */
+/** Marks an Undo as supporting nested scopes. `keep` does any work needed to merge into the outer scope. */
 export function nestable(undo: Undo, keep: () => void = () => {}): Undo {
   undo.keep = keep;
   return undo;
 }
 
-/** An object, as a transaction sees it. */
+/** The interface through which a transaction changes an object. */
 export interface Participant {
   readonly id: ObjectId;
-  /** From here on changes may be made on trial. What it returns never throws. */
+  /** Opens an undo scope. The returned function never throws. */
   begin(): Undo;
-  /** Makes a change on trial and returns its result. */
+  /** Applies a change speculatively and returns its result. */
   make(update: Update): unknown;
-  /** False: it would leave the view as it is now. `operation`: that of the update, if it is at hand. */
+  /** Returns false if the update would not change the view. Pass `operation` to avoid decoding the update. */
   hasEffect(update: Update, operation?: unknown): boolean;
 }
 
@@ -47,14 +48,14 @@ interface Trial {
 }
 
 export class Trials {
-  /** The uppermost of each object that has any. */
+  /** The innermost scope of each changed object. */
   #tops: Trial[] = [];
 
   has(participant: Participant): boolean {
     return this.#indexOf(participant) >= 0;
   }
 
-  /** Makes a change that belongs to `part`, the innermost one for this object so far. Returns its result. */
+  /** Applies a change at nesting level `part`, opening a scope if needed, and returns the result. */
   make(participant: Participant, update: Update, part: number): unknown {
     const i = this.#indexOf(participant);
     if (i < 0) {
@@ -69,7 +70,7 @@ export class Trials {
     return participant.make(update);
   }
 
-  /** The innermost part ends, and its changes belong to the one around it. */
+  /** Ends the innermost nesting level and merges its changes into the enclosing level. */
   keep(part: number): void {
     for (let i = 0; i < this.#tops.length; i++) {
       const top = this.#tops[i];
@@ -84,8 +85,9 @@ export class Trials {
   }
 
   /**
-   * Takes back the innermost part, which has changed these objects. Its trials end even where a change was
-   * refused. An object that has one trial at a time is taken back completely.
+   * Rolls back the innermost nesting level, which changed the objects in `changed`. Scopes of that level
+   * are closed even if their change was rejected. An object without nested scopes is rolled back
+   * completely.
    */
   undo(part: number, changed: ReadonlySet<Participant>): void {
     for (const top of [...this.#tops]) {
@@ -95,7 +97,7 @@ export class Trials {
     }
   }
 
-  /** Takes back everything that was changed in the object. */
+  /** Rolls back all speculative changes of one object. */
   takeBack(participant: Participant): void {
     while (this.has(participant)) this.#end(this.#tops[this.#indexOf(participant)]);
   }
@@ -120,7 +122,8 @@ export class Trials {
 }
 
 /**
- * On trial there is no place in the log yet. This one is above every other, and knows the change itself.
+ * The ApplyContext of a speculative change, which has no location in the log yet. Its position is above all
+ * real positions, and it carries the change so that operationAt() can still read it.
  */
 export class TrialContext implements ApplyContext {
   readonly position = ON_TRIAL;

@@ -1,4 +1,4 @@
-/** The errors of a view whose apply() or restore() has thrown. Every later call on the view throws them. */
+/** The errors recorded when apply() or restore() throws. Every later call on the view throws that error. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';

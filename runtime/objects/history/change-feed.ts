@@ -1,4 +1,4 @@
-/** Committed changes in log order, for applications that follow them. */
+/** Implements `tango.changes()`: a feed of committed changes in log order. */
 
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
@@ -40,53 +40,94 @@ import { isUnchanged } from '../records/trimmed-range.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { decodeValue } from '../values/value-codec.ts';
 
-/** Where a change is in the log. */
+/**
+ * The location of a change in the log. To resume a feed after a change, pass `{ position, index: index + 1
+ * }` as {@link ChangesOptions.from}.
+ */
 export interface ChangePlace {
-  /** The position of its entry. */
+  /** The position of the log entry that contains the change. */
   readonly position: Position;
-  /** Its index among the records of that entry, from 0. */
+  /** The zero-based index of the change in its entry. Changes made in one event-loop tick share an entry. */
   readonly index: number;
 }
 
-/** What one change, or one transaction, has changed in an object. */
+/**
+ * One item of a change feed: a single committed change, or all changes of one transaction. See {@link
+ * Tango.changes} and docs/guides/history.md.
+ *
+ * @typeParam O The type of the operations, such as {@link MapChange}.
+ * @example
+ * ```js
+ * const users = await tango.map('users');
+ * const from = await tango.sync();
+ * await users.set(1, 'ann');
+ * for await (const { updates } of tango.changes({ from, to: await tango.sync() })) {
+ *   console.log(updates[0].object, updates[0].operation); // users { set: 1, value: 'ann' }
+ * }
+ * ```
+ */
 export interface Change<O = unknown> extends ChangePlace {
+  /** The operations, in the order in which they were applied. Never empty. */
   readonly updates: readonly ObjectChange<O>[];
 }
 
-/** `O`: the operations of the objects that the feed is about, such as MapChange. */
+/**
+ * One operation on one object, as reported by a change feed.
+ *
+ * @typeParam O The type of the operation, such as {@link MapChange}.
+ */
 export interface ObjectChange<O = unknown> {
-  /** The object's name. */
+  /** The name of the changed object. */
   readonly object: string;
   /**
-   * What its apply() was called with, or how its class describes that (`describe`): for a map `{ set, value
-   * }`, `{ delete }` or `{ clear: true }`, for a set `{ add }` and so on, for a register `{ set }`, for a
-   * counter a number. A change without effect is there only if it was appended with others, or if another
+   * The operation, in a form that resembles the call. A map reports `{ set: key, value }`, `{ delete: key
+   * }` or `{ clear: true }` (see {@link MapChange} for all forms), a set `{ add: value }`, a register `{
+   * set: value }`, and a counter the number added. Your own class reports what `apply()` received, unless
+   * it defines {@link ObjectType.describe}.
+   *
+   * A change without effect is reported only if it shares an entry with other changes, or if another
    * thread's change came first.
    */
   readonly operation: O;
-  /** The keys it changes; empty: the whole object. */
+  /** The keys that the operation changes. An empty array means the whole object. */
   readonly keys: readonly unknown[];
 }
 
+/** Options for {@link Tango.changes}. See docs/guides/history.md. */
 export interface ChangesOptions {
-  /** Only changes of the objects with these names; the other changes of a transaction are left out. */
+  /**
+   * The names of the objects to follow. Changes to other objects are omitted, even within a transaction.
+   * @default All objects.
+   */
   readonly objects?: readonly string[] | undefined;
-  /** First place, inclusive: a position, or a place in its entry; default: the tail at that moment. */
+  /**
+   * Where the feed starts, inclusive: a position, or a change within an entry. To resume after a change,
+   * pass `{ position, index: index + 1 }`.
+   * @default The tail of the log at the time of the call.
+   */
   readonly from?: Position | ChangePlace | undefined;
-  /** Last position, exclusive, at most the tail at the start; default: never ends. */
+  /**
+   * The position at which the feed ends, exclusive. A position beyond the tail at the start of the
+   * iteration counts as that tail, so a feed with `to` never waits for new changes.
+   * @default The feed does not end and waits for new changes.
+   */
   readonly to?: Position | undefined;
+  /** Aborting this signal ends the feed with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The dependencies of snapshots and change feeds. */
 export interface PastWorld extends HostingWorld {
   readonly hosted: HostedObjects;
-  /** The change at a place in the log; undefined: it is trimmed. */
+  /** Reads the update at a location in the log. Returns undefined if it was trimmed. */
   readonly updateAt: (at: LogReference) => Update | undefined;
 }
 
 const KEYS = ['objects', 'from', 'to', 'signal'];
 
-/** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
+/**
+ * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts anew.
+ */
 export function readChanges(world: PastWorld, options: ChangesOptions): AsyncIterable<Change> {
   world.gate.check();
   checkKeys('changes', options, KEYS);
@@ -111,13 +152,14 @@ interface ChosenObject extends Pick<DirectoryEntry, 'id' | 'since'> {
   readonly name: string;
 }
 
+/** Converts committed records into `Change` objects, filtered by object name. */
 class ChangeSource implements FeedSource<Change>, StreamSet {
   readonly #world: PastWorld;
   readonly #from: ChangePlace;
   readonly #names: ReadonlySet<string> | undefined;
   readonly #entries: CommittedEntries;
   #entry: EntryChanges;
-  /** Of the entry's records. */
+  /** The index of the next record to deliver from `#entry`. */
   #next = 0;
 
   constructor(world: PastWorld, from: ChangePlace, names: ReadonlySet<string> | undefined) {
@@ -151,11 +193,11 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     }
   }
 
-  /** The next entry within `reach`. Goes on behind a trim that has passed none of the feed's changes. */
+  /** Returns the next entry within `reach`. Skips a trimmed range if it held none of this feed's changes. */
   async #nextEntry(reach: Reach): Promise<EntryChanges | undefined> {
     const { client, run } = this.#world;
     const entries = this.#entries;
-    // Names that change further on are learnt before the feed meets what they stand for.
+    // Catch up first, so that the directory knows the current names before their entries are read.
     if (!entries.isBegun) await this.#learnNames(entries.position);
     for (let passed: Position = -1; ; ) {
       try {
@@ -164,21 +206,21 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         const trimmed = client.memory.sequencer.trimMark();
         if (!isTrimmedError(error) || trimmed === passed) throw error;
         passed = trimmed;
-        // A thread that changed an object below had read the object's name there.
+        // Any object changed in the trimmed range was named there, so play the directory that far.
         await this.#learnNames(trimmed);
-        // What was dropped there is forgotten, and so is whether the feed has reported its changes.
+        // The directory has forgotten objects dropped in that range, so their changes cannot be ruled out.
         if (this.#world.directory.forgotten >= entries.position) throw error;
         await run(entries.passTrimmed(trimmed, this.#chosen()));
       }
     }
   }
 
-  /** Learns the names of all objects changed below `position`. */
+  /** Catches up until the directory names every object that was changed below `position`. */
   async #learnNames(position: Position): Promise<void> {
     if (this.#world.playback.position < position) await this.#world.sync();
   }
 
-  /** All objects whose changes the feed may report. */
+  /** Returns all objects whose changes the feed may report, including dropped objects. */
   #chosen(): ChosenObject[] {
     const { entries, dropped } = this.#world.directory;
     const names = this.#names;
@@ -186,12 +228,12 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     for (const [name, { id, since }] of entries) all.push({ name, id, since });
     for (const [id, { name }] of dropped) all.push({ name, id, since: 0 });
     if (names === undefined) return all;
-    // A name that belongs to no object may belong to a part.
+    // A name that is not in the directory may belong to an object inside a container.
     const hasParts = [...names].some((name) => !entries.has(name));
     return all.filter(({ name, id }) => names.has(name) || (hasParts && this.#hasParts(id)));
   }
 
-  /** Whether to look at the stream: also if its name is not known yet, since it may be among #names. */
+  /** Returns true if the feed must read the stream. A stream whose name is not known yet is read too. */
   has(stream: StreamId): boolean {
     const name = this.#world.directory.nameIn(stream);
     return name === undefined || this.#names?.has(name) !== false || this.#hasParts(stream);
@@ -204,7 +246,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   #told(update: Update): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
     const name = this.#world.directory.objectOf(object)?.name;
-    // An object without a name is the directory.
+    // The only object without a name is the directory.
     if (isRelocation(update) || isDrop(update) || name === undefined) return [];
     const type = this.#world.hosted.typeOf(object);
     if (type?.parts === undefined && this.#names?.has(name) === false) return [];
@@ -218,11 +260,12 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   }
 }
 
+/** Reads entries in log order and removes the records of aborted transactions. */
 class CommittedEntries {
   readonly #client: LogClient;
   readonly #loader: EntryLoader;
   readonly #judge: Judge;
-  /** The streams to look at; undefined: those of all objects. */
+  /** The streams to read, or undefined to read the streams of all objects. */
   readonly #streams: StreamSet | undefined;
   #position: Position;
   isBegun = false;
@@ -239,10 +282,10 @@ class CommittedEntries {
     return this.#position;
   }
 
-  /** The next entry within `reach` that changes something; undefined: there is none now. */
+  /** Returns the next entry within `reach` that has committed changes, or undefined if there is none yet. */
   *next(reach: Reach): Procedure<EntryChanges | undefined> {
     if (!this.isBegun) {
-      // Commits above the checkpoints in the log are judged by what those say.
+      // The judge needs the limits and verdicts of existing checkpoints to decide later commits.
       this.#judge.learnAll(yield* checkpointsInLog(this.#client, this.#loader, this.#position));
       this.isBegun = true;
     }
@@ -264,8 +307,8 @@ class CommittedEntries {
   }
 
   /**
-   * Goes on at `trimmed` if none of the objects had an entry in between; backpointers show that even for
-   * trimmed entries. Throws ERR_TRIMMED if one had, or if that is not known.
+   * Skips ahead to `trimmed` if none of the objects has an entry in the skipped range. Backpointers reveal
+   * this even for trimmed entries. Throws ERR_TRIMMED if an object has, or may have, such an entry.
    */
   *passTrimmed(trimmed: Position, objects: Iterable<ChosenObject>): Procedure<void> {
     for (const { name, id, since } of objects) {
@@ -277,7 +320,7 @@ class CommittedEntries {
       throw new TangoError('ERR_TRIMMED', `${text}: object=${name}`, details);
     }
     this.#position = Math.max(this.#position, trimmed);
-    // What commits are judged by may be gone as well; checkpoints then have it.
+    // Entries needed to decide commits may be trimmed too, so reload the checkpoints.
     this.isBegun = false;
   }
 

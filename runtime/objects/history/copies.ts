@@ -1,6 +1,6 @@
 /**
- * Read-only views of several objects, all at one position, that follow the log when they are asked to. The
- * objects are not opened by that: the application may still open them with options of its own.
+ * Read-only copies of several objects, all at the same position, that catch up with the log on request.
+ * Copying an object does not open it, so the application can still open it with its own options.
  */
 import { detachedObject } from '../base/detached-binding.ts';
 import type { NewObject, ObjectType } from '../base/object-type.ts';
@@ -13,22 +13,22 @@ import { type LogReference, ReferenceReader } from '../records/log-reference.ts'
 import type { ObjectId, Update } from '../records/record.ts';
 import { type PastWorld, recordingPlayer } from './history.ts';
 
-/** A hold may keep writers waiting for room, so there is none until trims have spoilt this many attempts. */
+/** Attempts made without a hold on the log. A hold prevents trims, but can make writers wait for space. */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;
-/** Objects, or values, between two looks at the clock. */
+/** How many objects or values are copied between checks of whether to yield to the event loop. */
 const COPIED_AT_ONCE = 16;
 
 export type ListedObject = NamedObject & DirectoryEntry;
 
 export interface CopiesOptions {
-  /** The class of an object's view; undefined: its changes are only recorded. */
+  /** Returns the class for an object's view, or undefined to record its changes without applying them. */
   typeOf(object: ListedObject): ObjectType<unknown> | undefined;
-  /** Whether what views keep in the log is copied as well, so that no trim takes it. */
+  /** Whether to also copy values that are stored only in the log, so that a trim cannot remove them. */
   readonly hasValues?: boolean;
 }
 
-/** All objects, in the order of their creation, as far as this thread has played. */
+/** Lists the objects in this thread's directory in creation order, without catching up. */
 export function listObjects({ directory }: PastWorld): ListedObject[] {
   return Array.from(directory.entries, ([name, entry]) => ({ name, ...entry }));
 }
@@ -55,12 +55,12 @@ export class Copies {
   }
 
   /**
-   * Brings the objects that `choose` returns to the tail, and forgets all others. Resolves to them. One call
-   * at a time. Rejects with ERR_TRIMMED, ERR_CLOSED.
+   * Brings the objects selected by `choose` up to the tail, discards all other copies, and resolves to the
+   * selection. Calls must not overlap. Rejects with ERR_TRIMMED or ERR_CLOSED.
    */
   follow(choose: (all: ListedObject[]) => ListedObject[]): Promise<ListedObject[]> {
     this.#world.gate.check();
-    // One procedure, which also goes on while this thread blocks in a call that waits for the hold to end.
+    // Run as one procedure, which continues even while this thread blocks waiting for the hold to end.
     return this.#world.run(this.#follow(choose));
   }
 

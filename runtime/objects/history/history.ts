@@ -1,4 +1,4 @@
-/** The past of the log: how objects have changed, and objects as they were (protocol.md#history). */
+/** Snapshots: read-only objects as they were at an earlier log position (protocol.md#history). */
 
 import { apart } from '../../../shared-memory/real-time.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
@@ -33,24 +33,26 @@ import type { PastWorld } from './change-feed.ts';
 
 export type { PastWorld };
 
-/** The objects of one position. */
+/** Access to the objects at one log position. */
 export interface ObjectsAt {
   readonly position: Position;
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O>;
-  /** Lets the log be trimmed beyond the snapshot. Only matters if `historyBytes` is set. */
+  /** Allows the log to be trimmed past the snapshot. Has an effect only if `historyBytes` is set. */
   close(): void;
   [Symbol.dispose](): void;
 }
 
 /**
- * Every object at one position: all changes in entries below it, and none from it on, so that the objects are
- * consistent with each other. Reads only look at this thread's memory; changes fail with ERR_UNSUPPORTED. If
- * `historyBytes` is set, a snapshot pins the log until it is closed. Once a trim has passed it, opening an
- * object fails with ERR_TRIMMED, and so does reading what an object keeps in the log (values of a map with
- * `values: 'log'`, ledgers).
+ * All objects at one position. They include every change below that position and no later change, so they
+ * are consistent with each other. Reads use only this thread's memory, and changes fail with
+ * ERR_UNSUPPORTED.
+ *
+ * If `historyBytes` is set, a snapshot pins the log until it is closed. Once the log is trimmed past the
+ * snapshot, opening an object fails with ERR_TRIMMED. So does reading data that is stored only in the log:
+ * ledgers, and the values of a map with `values: 'log'`.
  */
 export class Snapshot implements ObjectsAt {
-  /** Exclusive. */
+  /** The snapshot contains the changes below this position. */
   readonly position: Position;
   readonly #world: PastWorld;
   readonly #directory: Directory;
@@ -66,7 +68,7 @@ export class Snapshot implements ObjectsAt {
     this.#pin = pinLog(client, this, pinned);
   }
 
-  /** @internal Use `tango.at`. Throws ERR_TRIMMED if neither the log nor a checkpoint reaches back there. */
+  /** @internal Use `tango.at`. Rejects with ERR_TRIMMED if the state at `position` cannot be rebuilt. */
   static async at(world: PastWorld, position: Position): Promise<Snapshot> {
     world.gate.check();
     checkPosition(position);
@@ -93,8 +95,9 @@ export class Snapshot implements ObjectsAt {
   }
 
   /**
-   * The object of that name as it was; one without any changes if it did not exist yet. `options`: those of
-   * the first call count. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_CLOSED.
+   * Opens an object as it was at this position. An object that did not exist yet is empty. Only the
+   * `options` of the first call for a name are used. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT,
+   * ERR_TRIMMED or ERR_CLOSED.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     return runInTurns(async () => {
@@ -106,28 +109,28 @@ export class Snapshot implements ObjectsAt {
     });
   }
 
-  /** @internal Everything that has a name, in the order of creation, for tools that know no names. */
+  /** @internal Lists all objects in creation order, for tools that do not know the names. */
   named(): NamedObject[] {
-    // Throws if the directory is not to be trusted.
+    // This read throws if the directory's view has failed.
     this.#directory.find('');
     return Array.from(this.#directory.entries, ([name, { type, refers }]) => {
       return { name, type, ...(refers && { refers }) };
     });
   }
 
-  /** @internal As object(), but a view that only the caller has, so that its memory can be freed. */
+  /** @internal Like object(), but the view is not cached, so its memory is freed with the caller's copy. */
   async replayed<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<NewObject<O>> {
     checkObject(type, name);
     const entry = this.#directory.find(name);
     const id = entry?.id ?? DIRECTORY_ID;
-    // Refers to the snapshot, so that its pin lasts as long as the object can read from the log.
+    // The closure references the snapshot, so the pin lasts as long as the object can read the log.
     const updateAt = (at: LogReference) => this.#world.updateAt(at);
     const detached = detachedObject(type, id, name, options, updateAt);
     if (entry !== undefined) await this.#play(entry, detached.player);
     return detached;
   }
 
-  /** @internal The state of an object whose class is not known here, as a checkpoint would have it. */
+  /** @internal Returns the state of an object of an unknown class, in the checkpoint format. */
   async recorded(name: string): Promise<Uint8Array> {
     const entry = this.#directory.find(name);
     const player = recordingPlayer(entry?.refers);
@@ -160,8 +163,8 @@ export class Snapshot implements ObjectsAt {
 }
 
 /**
- * Whether pins apply to this process's copy of a cluster's log. The thread that trims the copy knows no
- * checkpoints, so a snapshot has to pin the lowest position that it reads instead of its own position.
+ * Returns true if pins apply to this process's copy of a cluster's log. The thread that trims the copy is
+ * unaware of checkpoints, so a snapshot must pin the lowest position that it reads, not its own position.
  */
 function pinsCopy(client: LogClient): boolean {
   return (
@@ -169,14 +172,14 @@ function pinsCopy(client: LogClient): boolean {
   );
 }
 
-/** The lowest position that the objects at `position` depend on. Throws ERR_TRIMMED. */
+/** Returns the lowest position that the objects at `position` depend on. Throws ERR_TRIMMED. */
 function* lowestNeeded(client: LogClient, position: Position): Procedure<Position> {
   const loader = new EntryLoader(client);
   const checkpoint = (yield* checkpointsInLog(client, loader, position)).furthest(position);
   return checkpoint === undefined ? 0 : yield* replacedBy(client, loader, checkpoint);
 }
 
-/** For an object whose class is not known here: its state is what a checkpoint would have. */
+/** Returns a view for an object of an unknown class. It records the changes in the checkpoint format. */
 export function recordingPlayer(refers: boolean | undefined): Player {
   const history = new RecordedHistory(refers);
   let before: Uint8Array | undefined;

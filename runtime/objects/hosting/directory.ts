@@ -1,10 +1,10 @@
 /**
- * Names of objects (protocol.md#names); itself an object with a fixed id. The first record in the log that
- * creates a name decides its id and type for all threads, and the first one that drops it ends it for all.
+ * The directory maps names to objects (protocol.md#names). It is itself a replicated object with a fixed
+ * id. The first record that creates a name determines its id and type for all threads, and the first record
+ * that drops the name removes it for all threads.
  *
- * The names of dropped objects are kept as long as the log has changes of them. The stream of a dropped
- * object is used again by an object with another id, so what a thread still appends to the old one belongs
- * to no object.
+ * The names of dropped objects are retained while the log still has their changes. The stream of a dropped
+ * object is reused under a new object id, so late appends to the old id affect no object.
  */
 
 import { checkStoredFields } from '../../../common/unknown-format.ts';
@@ -25,25 +25,25 @@ import { ON_TRIAL } from '../records/log-reference.ts';
 import { nextIn, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
-/** About the size of a new object's state. */
+/** The approximate size of a new object's state. */
 const EMPTY_STATE_BYTES = 16;
 
 export interface DirectoryEntry {
   readonly id: ObjectId;
   readonly type: string;
-  /** The position at which it was created: nothing below changes it. */
+  /** The position at which the object was created. No earlier entry changes it. */
   readonly since: Position;
-  /** Whether its views keep places in the log. */
+  /** Set if the object's views store log references. */
   readonly refers?: true;
 }
 
 interface Drop {
   readonly drop: string;
-  /** Nothing below this position is in the log any more. */
+  /** The trim mark at the time of the drop. */
   readonly trimmed: Position;
 }
 
-/** What an id stands for, or stood for; as an operation, creates it. */
+/** The name and type of an object. This is also the operation that creates the object. */
 export interface NamedObject {
   readonly name: string;
   readonly type: string;
@@ -67,48 +67,48 @@ export const DIRECTORY_FIELDS = {
   state: ['entries', 'dropped', 'forgotten', 'drops', 'streams', 'free'],
 } as const;
 
-/** Its fields are set here only, and are as of what was played. */
+/** The public fields reflect what has been played so far. Only this class assigns them. */
 export class Directory extends ReplicatedObject<NamedObject | Drop> {
   readonly #binding: ObjectBinding;
   readonly #ended: (object: ObjectId, name: string) => void;
   entries = new Map<string, DirectoryEntry>();
   readonly #objects = new Map<ObjectId, NamedObject>();
-  /** Dropped objects of which the log may still have changes. */
+  /** Dropped objects whose changes may still be in the log. */
   dropped = new Map<ObjectId, Dropped>();
-  /** The same, in the order of their drops: a Map passes all that were deleted from its front. */
+  /** The ids in `dropped`, oldest first. Finding the first key of a Map is slow after many deletions. */
   readonly #dropOrder = new Line<ObjectId>();
-  /** Some objects dropped up to this position are completely forgotten; -1: none. */
+  /** The highest drop position of an object that was removed from `dropped`, or -1. */
   forgotten: Position = -1;
-  /** How many objects were dropped. */
+  /** The total number of objects dropped. */
   drops = 0;
-  /** How many streams were ever used. */
+  /** The total number of streams allocated. */
   #streams = 0;
-  /** Ids for further objects, in the streams of dropped ones. */
+  /** Object ids that reuse the streams of dropped objects. */
   readonly #free = new Line<ObjectId>();
 
-  /** `ended` is called for each object that is dropped in this view. */
+  /** @param ended Called for each object that is dropped in this view. */
   constructor(binding: ObjectBinding, ended: (object: ObjectId, name: string) => void = () => {}) {
     super(binding);
     this.#binding = binding;
     this.#ended = ended;
   }
 
-  /** What the name stands for; undefined: nothing yet, or nothing any more. */
+  /** Catches up and returns the entry for a name, or undefined if there is no such object. */
   find(name: string): DirectoryEntry | undefined {
     return this.query(() => this.entries.get(name), name);
   }
 
-  /** The name of the only object that the stream ever had; undefined: it had none, or several. */
+  /** Returns the name of a stream's first object, or undefined if that object is unknown or dropped. */
   nameIn(stream: StreamId): string | undefined {
     return this.#objects.get(stream)?.name;
   }
 
-  /** Also a dropped object, for as long as the log has changes of it. */
+  /** Looks up an object by id. Also finds a dropped object while the log still has its changes. */
   objectOf(object: ObjectId): NamedObject | undefined {
     return this.#objects.get(object) ?? this.dropped.get(object);
   }
 
-  /** Returns what the name stands for now: another thread may have been first. */
+  /** Creates an object and resolves to its entry. If another thread was first, resolves to that entry. */
   create(
     name: string,
     type: string,
@@ -120,8 +120,9 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
   }
 
   /**
-   * Within the body of a transaction: drops what the name stands for; false: nothing. Conflicts with every
-   * transaction that has read the object. `trimmed`: nothing below it is in the log.
+   * Drops an object and returns whether it existed. Must be called inside a transaction. The drop conflicts
+   * with every transaction that has read the object.
+   * @param trimmed The current trim mark.
    */
   drop(name: string, trimmed: Position): boolean {
     const entry = this.find(name);
@@ -193,12 +194,12 @@ export class Directory extends ReplicatedObject<NamedObject | Drop> {
     this.drops++;
     const next = nextIn(id);
     if (next !== undefined) this.#free.add(next);
-    // A drop on trial will be taken back.
+    // A speculative drop will be rolled back, so do not report it.
     if (position !== ON_TRIAL) this.#ended(id, name);
     return entry;
   }
 
-  /** Forgets what was dropped below `trimmed`. */
+  /** Forgets the objects that were dropped below `trimmed`. */
   #forget(trimmed: Position): void {
     for (let id = this.#dropOrder.first; id !== undefined; id = this.#dropOrder.first) {
       const { at } = this.dropped.get(id) as Dropped;

@@ -1,4 +1,7 @@
-/** The objects that are open in this thread: each is made once, and played to the position of the others. */
+/**
+ * The objects that are open in this thread. Each object is instantiated once, replayed to the position of
+ * the other views, and then handed to the thread's playback.
+ */
 
 import { TangoError } from '../../../common/tango-error.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
@@ -28,9 +31,9 @@ import type { ObjectId } from '../records/record.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { Directory } from './directory.ts';
 
-/** How long opening an object waits before it checks again whether a pass has ended. */
+/** How long open() waits before checking again whether a playback pass has finished. */
 const HOST_PAUSE_MS = 0.1;
-/** How often a thread that has opened an object plays on to a tail that has moved meanwhile. */
+/** The maximum number of passes with which open() chases a moving tail. */
 const PASSES_MAX = 4;
 
 export interface HostedObject extends NewObject<unknown> {
@@ -39,13 +42,14 @@ export interface HostedObject extends NewObject<unknown> {
   readonly name: string;
 }
 
+/** The dependencies of HostedObjects. */
 export interface HostingWorld extends ThreadContext {
   readonly directory: Directory;
   readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
   readonly compaction: Pick<Compaction, 'opened'>;
   readonly limit: Pick<DataLimit, 'objectCreated'>;
-  /** The binding for a new object; `host` gets its view. */
+  /** Creates the binding for a new object. `host` is called with the object's view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
 
@@ -53,7 +57,7 @@ export type ObjectEntry = Pick<ObjectBinding, 'id' | 'name' | 'options'>;
 
 export class HostedObjects {
   readonly #world: HostingWorld;
-  /** Classes of which views can be made, by type name. */
+  /** The classes known to this thread, by type name. */
   readonly #types: Map<string, ObjectType<unknown>>;
   readonly byId = new Map<ObjectId, HostedObject>();
   readonly #opening = new Map<string, Promise<unknown>>();
@@ -67,7 +71,9 @@ export class HostedObjects {
     return this.#opening.size > 0;
   }
 
-  /** Also those that are not open here. Throws if the directory has failed: some may be missing from it. */
+  /**
+   * Returns the ids of all objects, open or not. Throws if the directory has failed and may be incomplete.
+   */
   all(): ObjectId[] {
     const failure = (this.#world.playback.players.get(DIRECTORY_ID) as ObjectPlayer).failure();
     if (failure !== undefined) throw failure;
@@ -79,7 +85,7 @@ export class HostedObjects {
     return named === undefined ? undefined : this.#types.get(named.type);
   }
 
-  /** The directory says that the object was dropped: calls on it fail from now on, and it costs nothing. */
+  /** Called when the directory reports a drop. Releases the view and makes later calls on the object fail. */
   dropped(object: ObjectId, name: string): void {
     const hosted = this.byId.get(object);
     if (hosted === undefined) return;
@@ -89,7 +95,7 @@ export class HostedObjects {
     this.#world.sessions.unwatch(hosted.object);
   }
 
-  /** The object of that name, the same one each time; creates it if there is none. */
+  /** Opens an object, creating it if needed. Every call for a name returns the same instance. */
   async open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     this.#world.gate.check();
     checkObject(type, name);
@@ -100,7 +106,7 @@ export class HostedObjects {
   }
 
   async #openInLine<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    // One after the other: the second call finds what the first one has hosted.
+    // Serialize the calls for one name, so that a later call finds the instance of the first.
     const before = this.#opening.get(name) ?? Promise.resolve();
     const opening = before.catch(() => {}).then(() => this.#open(type, name, options));
     this.#opening.set(name, opening);
@@ -112,28 +118,28 @@ export class HostedObjects {
     }
   }
 
-  /** The view of a hosted object; undefined: it has none, or none that can be trusted. */
+  /** Returns the view of an open object, or undefined if the object is not open or has failed. */
   healthy(object: ObjectId): ObjectPlayer | undefined {
     const player = this.#world.playback.players.get(object) as ObjectPlayer | undefined;
     const hosted = this.byId.get(object)?.player;
     return hosted?.failure() === undefined ? player : undefined;
   }
 
-  /** A new view of an object that is not hosted, or has failed here. */
+  /** Creates a temporary view for an object that is not open in this thread, or whose view has failed. */
   detached(object: ObjectId): Player {
     const known = this.typeOf(object);
-    // A view that has failed here would fail again.
+    // A class whose apply() has failed would fail again, so only record the changes.
     if (known === undefined || this.byId.has(object)) return this.recorded(object);
     try {
       const name = this.#world.directory.objectOf(object)?.name ?? '';
       return detachedObject(known, object, name).player;
     } catch {
-      // A class that can only be made with its options.
+      // The class cannot be instantiated without its options.
       return this.recorded(object);
     }
   }
 
-  /** As detached, for an object whose class cannot be asked. */
+  /** Creates a temporary view that records the object's changes without applying them. */
   recorded(object: ObjectId): Player {
     return new RecordedHistory(this.#world.directory.objectOf(object)?.refers);
   }
@@ -143,7 +149,7 @@ export class HostedObjects {
     const typeName = typeNameOf(type);
     let entry = directory.find(name);
     if (entry === undefined) {
-      // BEFORE the name is taken for good: no name may be taken by a class that cannot be instantiated.
+      // Try the constructor BEFORE registering the name, so that a broken class cannot claim it.
       detachedObject(type, DIRECTORY_ID, name, options);
       entry = await directory.create(name, typeName, keepsReferences(type), commitIn(options));
       this.#world.limit.objectCreated();
@@ -153,7 +159,7 @@ export class HostedObjects {
     if (known !== undefined) return sameObject(known, type, options);
     const { id, since } = entry;
     const { object, player } = await this.#replayed(type, { id, name, options }, since);
-    // The object was dropped meanwhile: its name stands for another one, or for none.
+    // If the object was dropped during the replay, start again.
     if (directory.entries.get(name)?.id !== id) {
       this.#world.playback.unhost(id);
       this.#world.sessions.unwatch(object);
@@ -162,12 +168,12 @@ export class HostedObjects {
     this.byId.set(id, { type, options, name, object, player });
     this.#types.set(typeName, type);
     this.#world.compaction.opened(id, player);
-    // What was written meanwhile is played in turns, not at once by the first read. That read reports errors.
+    // Play recent entries now, with yields, so the first read does not block. That read reports errors.
     await this.#catchUp().catch(() => {});
     return object;
   }
 
-  /** Makes a view of the object, at the position of all others. */
+  /** Instantiates the object and replays its history up to the position of the other views. */
   async #replayed<O>(
     type: ObjectType<O>,
     entry: ObjectEntry,
@@ -182,7 +188,7 @@ export class HostedObjects {
       try {
         await run(past.begin(position, since));
         await run(this.#ask(past));
-        // A pass under way would skip the entries of an object that it does not know.
+        // Wait for a running pass to finish, because it would skip the entries of the new object.
         while (past.position < playback.position || playback.isOccupied) {
           if (playback.isOccupied) await run(pause(HOST_PAUSE_MS));
           await run(past.playTo(playback.position));
@@ -190,7 +196,7 @@ export class HostedObjects {
       } catch (error) {
         this.#world.sessions.unwatch(object);
         if (!isTrimmedError(error)) throw error;
-        // A checkpoint has moved this thread's views ahead: try once more from there.
+        // The history was trimmed. Retry if catching up moves this thread's views past it.
         await sync();
         if (playback.position === position) throw error;
         continue;
@@ -200,7 +206,7 @@ export class HostedObjects {
     }
   }
 
-  /** If much has to be played, `past` begins at a checkpoint that another thread writes now. */
+  /** If the replay would be long, requests a checkpoint from another thread and starts `past` there. */
   *#ask(past: Playback): Procedure<void> {
     const { client, playback, precedence, requests } = this.#world;
     if (!(yield* past.isFarBehind())) return;
@@ -215,7 +221,7 @@ export class HostedObjects {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       await sync();
       if (!playback.isFarFrom(client.tail())) return;
-      // Another thread may have had the right.
+      // Request priority again, because another thread may have held it.
       precedence.askToCatchUp();
     }
   }
@@ -226,7 +232,7 @@ function droppedError(name: string): TangoError {
   return new TangoError('ERR_DROPPED', text, { object: name });
 }
 
-/** Throws ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT. */
+/** Returns the open instance. Throws ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT if class or options differ. */
 function sameObject<O>(known: HostedObject, type: ObjectType<O>, options: unknown): O {
   const { name } = known;
   if (known.type !== type) {

@@ -1,4 +1,4 @@
-/** Loads the records of objects, for playback. */
+/** Reads log entries from the storage units' shared memory and decodes their records for playback. */
 import type { ProjectionMap } from '../../../actors/projection.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
@@ -9,10 +9,14 @@ import { type LogClient, Look, type Position, type Procedure, readPosition } fro
 import { NO_BYTES, type RecordBatch, readBatch } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
-/** 'undecided': reading the position will decide it. */
+/**
+ * 'undecided' means that the position is unwritten or incomplete. A regular read waits for it or fills it.
+ */
 type Loaded = 'records' | 'nothing' | 'foreign' | 'undecided';
 
-/** 'nothing': no entry of objects; 'foreign': one of objects, but of none of the given streams. */
+/**
+ * 'nothing' means that the position holds no object records. 'foreign' means records of other streams only.
+ */
 export type LoadedBatch = RecordBatch | 'nothing' | 'foreign';
 
 export interface LoadedEntry {
@@ -20,14 +24,16 @@ export interface LoadedEntry {
   readonly batch: LoadedBatch;
 }
 
-/** Records: a seal waits for the flight, and other work of the thread until they are played. */
+/**
+ * Records per call of tryLoadSome(). Seals wait for the load, and the thread is busy until they are played.
+ */
 const LOADED_AT_ONCE = 16;
 
 export class EntryLoader {
   readonly #client: LogClient;
   readonly #look: Look;
   readonly #place: PayloadCopy;
-  /** Of the projection under which something was loaded last. */
+  /** The projection map that `#tails` was built from. */
   #map: ProjectionMap | undefined;
   #tails = new TailReplicas(0, []);
 
@@ -38,8 +44,9 @@ export class EntryLoader {
   }
 
   /**
-   * What is at `position`, which is below the tail; undefined: not known yet, and wait() ends that. Without
-   * `streams`: those of any stream. Throws ERR_TRIMMED below a prefix trim, ERR_CORRUPT.
+   * Loads the entry at `position`, which must be below the tail. Returns undefined if the position is
+   * undecided; call wait() and try again. Throws ERR_TRIMMED below the trim mark, or ERR_CORRUPT.
+   * @param streams The streams of interest. Defaults to all streams.
    */
   tryLoad(position: Position, streams?: StreamSet): LoadedBatch | undefined {
     const loaded = this.#load(position, streams);
@@ -47,7 +54,10 @@ export class EntryLoader {
     return loaded === 'undecided' ? undefined : loaded;
   }
 
-  /** Loads the next entries of `streams` below `limit`, in one flight. None: the first one is undecided. */
+  /**
+   * Loads the next few entries of `streams` below `limit` within a single client.enter(). Returns an empty
+   * list if the first position is undecided.
+   */
   tryLoadSome(from: Position, limit: Position, streams: StreamSet): readonly LoadedEntry[] {
     const client = this.#client;
     const { sequencer } = client.memory;
@@ -57,7 +67,7 @@ export class EntryLoader {
     try {
       if (client.map !== this.#map) this.#tails = this.#tailsOf(client.map);
       this.#tails.look();
-      // AFTER that look: what a prefix trim has begun with is gone, whatever the units know of it.
+      // Read the trim mark AFTER the replicas. Positions below it are gone even if a unit has them.
       const trimmed = sequencer.trimMark();
       for (let position = from; position < limit && records < LOADED_AT_ONCE; ) {
         const replica = position < trimmed ? undefined : this.#tails.find(position);
@@ -80,13 +90,13 @@ export class EntryLoader {
     const { extents, from } = map.active;
     const { memory } = this.#client;
     this.#map = map;
-    // A chain without a replica is left to look().
+    // If a chain has no replica, disable the fast path and let tryLoad() handle every position.
     if (extents.some(({ chain }) => chain.length === 0)) return new TailReplicas(0, []);
     const tails = extents.map(({ chain, start }) => ({ unit: memory.unit(chain.at(-1)!), start }));
     return new TailReplicas(from, tails);
   }
 
-  /** Reads in place what was located. Its payload is copied only if it holds more than flat operations. */
+  /** Decodes a located entry in place. The payload is copied only if it has more than flat operations. */
   #read({ unit, bytes, fields }: TailReplica, position: Position, streams: StreamSet): LoadedBatch {
     const { reader } = unit;
     if (reader.kind !== EntryKind.OBJECTS) return 'nothing';
@@ -94,25 +104,28 @@ export class EntryLoader {
     const { payloadOffset: start, payloadBytes } = reader;
     const payload = { bytes, fields, start, end: start + payloadBytes };
     const copy = () => {
-      if (!this.#place.load(reader)) throw new Error('an entry that is in the log is not too long');
+      if (!this.#place.load(reader)) throw new Error('an entry in the log exceeds the maximum size');
       return this.#place.keep();
     };
     return readBatch(new RecordReader(payload, position, copy));
   }
 
-  /** As tryLoad, but bytes [start, end) of the payload, valid until the next call; empty: not of objects. */
+  /**
+   * Like tryLoad(), but returns bytes [start, end) of the payload, valid until the next call. The result is
+   * empty if the position holds no object records.
+   */
   tryLoadBytes(position: Position, start?: number, end?: number): Uint8Array | undefined {
     const loaded = this.#load(position, undefined, start, end);
     if (loaded === 'undecided') return undefined;
     return loaded === 'records' ? this.#place.payload : NO_BYTES;
   }
 
-  /** Waits for the writer of `position` up to `holeFillMs`, then decides it. */
+  /** Waits up to `holeFillMs` for the writer of `position`, then fills the position. */
   *wait(position: Position): Procedure<void> {
     yield* readPosition(this.#client, position);
   }
 
-  /** As tryLoad, but waits where it has to. */
+  /** Like tryLoad(), but waits until the position is decided. */
   *load(position: Position, streams?: StreamSet): Procedure<LoadedBatch> {
     for (;;) {
       const loaded = this.tryLoad(position, streams);
@@ -125,7 +138,8 @@ export class EntryLoader {
     const look = this.#look;
     for (;;) {
       const found = look.at(position);
-      // AFTER the look: a prefix trim raises the mark BEFORE it gets there. No entry of objects goes alone.
+      // Read the trim mark AFTER the lookup: a prefix trim advances the mark BEFORE it removes entries. An
+      // entry that was trimmed individually never belongs to objects.
       const isMissing = found === 'trimmed' && position < this.#client.memory.sequencer.trimMark();
       if (isMissing) throw trimmedError(position);
       if (found !== 'entry') return found === 'undecided' ? found : 'nothing';
@@ -140,7 +154,7 @@ export class EntryLoader {
   }
 }
 
-/** At least 1. */
+/** Returns the number of records in a batch, but at least 1. */
 export function recordsOf(batch: LoadedBatch): number {
   return typeof batch === 'object' ? Math.max(1, batch.records.length) : 1;
 }

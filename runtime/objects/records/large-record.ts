@@ -1,12 +1,12 @@
-/** Records that do not fit in an entry: cut into parts, and joined again. */
+/** Splits records that do not fit in one entry into parts, and reassembles them. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import type { Position, Procedure } from './log.ts';
 import { type BatchRecord, decodeRecord, type Large, RecordKind } from './record.ts';
 
 /**
- * The bytes of all pieces, cut anew into pieces as long as `full`, but for the last; each is in `full`, and
- * valid until the next one.
+ * Regroups `pieces` into chunks of `full.length` bytes; the last chunk may be shorter. Every chunk uses
+ * `full` as its buffer and is valid only until the next chunk is requested.
  */
 export function* recut(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable<Uint8Array> {
   let filled = 0;
@@ -25,8 +25,8 @@ export function* recut(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable
 }
 
 /**
- * Joins the bytes that were put into parts at these positions. `starts` learns at which byte each part
- * begins. Throws ERR_TRIMMED, ERR_CORRUPT.
+ * Reads the parts at the given positions and concatenates them. Throws ERR_TRIMMED or ERR_CORRUPT.
+ * @param starts Receives the byte offset of each part.
  */
 export function* joined(
   loader: EntryLoader,
@@ -47,7 +47,7 @@ export function* joined(
   return whole;
 }
 
-/** The bytes of one of the parts. Throws ERR_TRIMMED, ERR_CORRUPT. */
+/** Reads the bytes of one part. Throws ERR_TRIMMED or ERR_CORRUPT. */
 export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint8Array> {
   const batch = yield* loader.load(position);
   const part = typeof batch === 'string' ? undefined : batch.records[0];
@@ -56,8 +56,8 @@ export function* partAt(loader: EntryLoader, position: Position): Procedure<Uint
 }
 
 /**
- * Joins the records that are in parts, except those that need something below `limit` and those known to
- * have aborted: they have no effect, and their parts may be trimmed.
+ * Replaces each LARGE record with the reassembled record. Records that depend on a position below `limit`,
+ * or are known to have aborted, are left as they are: they have no effect, and their parts may be trimmed.
  */
 export function* wholeRecords(
   loader: EntryLoader,
@@ -78,13 +78,13 @@ export function* wholeRecords(
 function* wholeRecord(loader: EntryLoader, { parts, bytes }: Large): Procedure<BatchRecord> {
   const [from] = parts;
   const found = decodeRecord(yield* joined(loader, parts, bytes), from);
-  // The record that names the parts is itself in parts, since there are too many of them.
+  // If the list of parts was too long for one entry, it was itself split into parts.
   if (found.kind === RecordKind.LARGE) return yield* wholeRecord(loader, found);
   const isChange = found.kind === RecordKind.UPDATE || found.kind === RecordKind.COMMIT;
   return isChange ? { ...found, from } : found;
 }
 
-/** The lowest position that the record depends on. */
+/** Returns the lowest position that a LARGE record depends on. */
 export function lowestOf({ snapshot, parts }: Large): Position {
   return Math.min(snapshot, parts[0]);
 }
@@ -94,7 +94,7 @@ export function corruptPart(position: Position): TangoError {
   return new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** The lowest position that has to be in the log for the record to be judged. */
+/** Returns the lowest position that must still be in the log to decide whether the record takes effect. */
 export function dependsOn(record: BatchRecord): Position {
   if (record.kind === RecordKind.COMMIT && record.reads.length > 0) return record.snapshot;
   return record.kind === RecordKind.LARGE ? lowestOf(record) : Number.POSITIVE_INFINITY;

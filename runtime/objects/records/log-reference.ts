@@ -1,7 +1,7 @@
 /**
- * Places in the log that a view keeps instead of the values there, which it reads on demand
- * (protocol.md#references: the index over the log). An entry is written once, so the value at a place never
- * changes. Before the place is trimmed, the view gets another one for the value (relocation.ts).
+ * Log references: locations that a view stores instead of values, and reads on demand
+ * (protocol.md#references). Entries are write-once, so the value at a location never changes. Before a
+ * location is trimmed, its value is appended again and the view gets the new location (relocation.ts).
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { EntryLoader } from './entry-loader.ts';
@@ -10,44 +10,54 @@ import type { Update } from './record.ts';
 import { changeAt, recordsIn } from './record-scan.ts';
 import { APART_BYTES, type Signposts, signpostsInEntry, signpostsInParts } from './signposts.ts';
 
-/** Where a change is in the log. */
+/** The location of a change in the log. */
 export interface LogReference {
-  /** The position of the entry. */
+  /** The position of the log entry that contains the change. */
   readonly position: Position;
-  /** The index of the record in its entry, from 0. */
+  /** The zero-based index of the record in its entry. */
   readonly index: number;
-  /** The index of the change in its record, from 0: a transaction has several. */
+  /**
+   * The zero-based index of the change in its record. The record of a transaction can have several changes.
+   */
   readonly update: number;
-  /** The lowest position that it needs: below `position` if the change is in parts. */
+  /**
+   * The lowest position needed to read the change. It equals `position`, unless the change is so large that
+   * it was split across earlier entries.
+   */
   readonly from: Position;
 }
 
-/** The position of changes on trial, which have none yet: it is above every other. */
+/**
+ * The position given to speculative changes, which are not in the log yet. It is above all real positions.
+ */
 export const ON_TRIAL: Position = Number.MAX_SAFE_INTEGER;
 
 export function isSamePlace(a: LogReference, b: LogReference): boolean {
   return a.position === b.position && a.index === b.index && a.update === b.update;
 }
 
-/** How much is kept of where changes are, in numbers: enough for some GB of the log. */
+/** The capacity of the offset cache, counted in stored numbers. This covers several GB of log. */
 const KNOWN_MAX = 2 ** 21;
-/** What an entry takes beside its signposts. */
+/** The fixed cost of one cache entry, in the same unit. */
 const ENTRY_SIZE = 64;
 
-/** Reads changes by their places. What that takes does not depend on how much lies beside them. */
+/** Reads changes by location. The cost does not depend on how many other changes share the entry. */
 export class ReferenceReader {
   readonly #loader: EntryLoader;
-  /** Of the long entries, by position, and the records in parts, by position and index, read last. */
+  /** Cached offset indexes: for long entries by position, and for split records by position and index. */
   readonly #known = new Map<Position | string, Signposts>();
   #knownSize = 0;
-  /** What tryRead() has to wait for. */
+  /** The undecided position that made the last tryRead() fail. */
   #open: Position = 0;
 
   constructor(loader: EntryLoader) {
     this.#loader = loader;
   }
 
-  /** The change at `at`; undefined: read() has to wait for something. Throws ERR_TRIMMED, ERR_CORRUPT. */
+  /**
+   * Reads the change at `at`, or returns undefined if that requires waiting. Throws ERR_TRIMMED,
+   * ERR_CORRUPT.
+   */
   tryRead(at: LogReference): Update | undefined {
     const { position, index, update } = at;
     const known = this.#known.get(keyOf(at));
@@ -64,7 +74,7 @@ export class ReferenceReader {
     return found(changeAt(recordsIn(payload, position), index, update), at);
   }
 
-  /** As tryRead, but waits where it has to. */
+  /** Like tryRead(), but waits if necessary. */
   *read(at: LogReference): Procedure<Update> {
     for (;;) {
       if (isInParts(at) && !this.#known.has(keyOf(at))) {
@@ -76,9 +86,9 @@ export class ReferenceReader {
     }
   }
 
-  /** Forgets the oldest if that becomes too much. */
+  /** Caches an offset index, and evicts the oldest ones if the cache is full. */
   #know(at: LogReference, signposts: Signposts): void {
-    // Another read may have found them meanwhile.
+    // A concurrent read may have cached it already.
     if (this.#known.has(keyOf(at))) return;
     this.#known.set(keyOf(at), signposts);
     this.#knownSize += signposts.size + ENTRY_SIZE;

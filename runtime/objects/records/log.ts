@@ -1,4 +1,4 @@
-/** All that the objects know of the log beneath them: nothing else of ../log/ is imported in this folder. */
+/** Re-exports everything that runtime/objects/ uses from the log client. Other files import it from here. */
 
 export {
   abortedError,

@@ -1,4 +1,4 @@
-/** What a transaction has read, and whether a change touches it. */
+/** The read set of a transaction, and the test for whether a change conflicts with it. */
 
 import type { ObjectKey } from '../values/object-key.ts';
 import type { StreamId } from './log.ts';
@@ -34,8 +34,8 @@ export class ReadSet {
   }
 
   /**
-   * Whether the record changes something that was read. Inserting a key touches a read that found it absent;
-   * a change of the whole object touches every key, and a change of any key touches the whole object.
+   * Returns true if the record changes something that was read. Inserting a key conflicts with a read that
+   * found the key absent. A change of the whole object conflicts with a read of any key, and vice versa.
    */
   isTouchedBy(record: BatchRecord): boolean {
     if (record.kind === RecordKind.UPDATE) return this.#isChangedBy(record);
@@ -61,14 +61,14 @@ export class ReadSet {
   }
 }
 
-/** Reads by object, for when there are many. */
+/** The keys that were read, indexed by object. Used for large read sets. */
 export class ReadKeys extends Map<ObjectId, Set<ObjectKey | undefined>> {
   constructor(reads: readonly Read[]) {
     super();
     for (const { object, key } of reads) this.add(object, key);
   }
 
-  /** False: it was there already. */
+  /** Adds a read. Returns false if it was already present. */
   add(object: ObjectId, key: ObjectKey | undefined): boolean {
     const keys = this.get(object) ?? new Set();
     const { size } = keys;

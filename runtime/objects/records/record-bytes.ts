@@ -1,6 +1,6 @@
 /**
- * Reads the fields of records as record-writer.ts writes them. The short ones check the length themselves: in
- * code that has just been loaded, a call takes as long as the rest.
+ * Reads the fields that record-writer.ts writes. The bounds checks are inlined on purpose: before the JIT
+ * has optimized this code, a function call costs as much as reading the field.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
@@ -11,9 +11,9 @@ import { textOf } from '../values/known-texts.ts';
 import type { ObjectKey } from '../values/object-key.ts';
 import type { Position } from './log.ts';
 
-/** Instead of a key's length: no key, the whole object. */
+/** A special key length that stands for the whole object. */
 export const WHOLE_OBJECT = 0xffff_ffff;
-/** Flag in a key's length: two bytes per code unit. */
+/** A flag in the key length, set if the key has two bytes per code unit. */
 export const WIDE = 0x8000_0000;
 const HIGH_WORD_MAX = 0x1f_ffff;
 
@@ -27,11 +27,11 @@ export function keyBytes(key: ObjectKey | undefined): number {
 export class RecordReader {
   declare bytes: Buffer;
   declare fields: DataView;
-  /** Where it reads next, and where that ends. */
+  /** The read offset, and the end of the payload. */
   declare at: number;
   declare end: number;
   declare readonly position: Position;
-  /** Copies the payload while it is read in the log, where it may not stay. undefined: it never changes. */
+  /** Set while the reader points into the log's shared memory, which may be reused. Copies the payload. */
   declare copy: (() => Payload) | undefined;
 
   constructor({ bytes, fields, start, end }: Payload, position: Position, copy?: () => Payload) {
@@ -43,7 +43,10 @@ export class RecordReader {
     this.copy = copy;
   }
 
-  /** BEFORE a record refers to the bytes. Returns by how much offsets have moved. */
+  /**
+   * Switches to a private copy of the payload, and returns the amount by which offsets have shifted. Must
+   * be called BEFORE a record keeps a reference to the bytes.
+   */
   keep(): number {
     if (this.copy === undefined) return 0;
     const { bytes, fields, end } = this.copy();
@@ -56,7 +59,7 @@ export class RecordReader {
     return shift;
   }
 
-  /** Reads from `bytes` directly, without a copy. */
+  /** Creates a reader over the given bytes without copying them. */
   static over({ buffer, byteOffset, length }: Uint8Array, position: Position): RecordReader {
     const bytes = Buffer.from(buffer, byteOffset, length);
     const fields = new DataView(buffer, byteOffset, length);
@@ -84,7 +87,7 @@ export class RecordReader {
     return joinWords(fields.getUint32(at, true), high);
   }
 
-  /** undefined: the whole object. */
+  /** Reads a key. Returns undefined for the whole object. */
   key(): ObjectKey | undefined {
     const start = this.at + 4;
     if (start > this.end) throw this.corrupt('length');
@@ -98,7 +101,7 @@ export class RecordReader {
     return this.bytes.toString('utf16le', start, this.at);
   }
 
-  /** Each item takes at least four bytes: an impossible length must not lead to an allocation. */
+  /** Reads a list length. Items have at least four bytes, so a corrupt length is caught before allocating. */
   listLength(): number {
     const { at } = this;
     this.at = at + 4;
@@ -108,7 +111,7 @@ export class RecordReader {
     return length;
   }
 
-  /** Passes over bytes behind their length; returns where they begin. They end where it reads next. */
+  /** Skips a length-prefixed byte string and returns its start. Its end is the new read offset. */
   skipCounted(): number {
     const start = this.at + 4;
     if (start > this.end) throw this.corrupt('length');

@@ -1,4 +1,4 @@
-/** Passes over records without decoding them. Everything here throws ERR_CORRUPT. */
+/** Skips over records without decoding them. All functions throw ERR_CORRUPT for invalid bytes. */
 import type { Position } from './log.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -10,20 +10,20 @@ import {
 } from './record.ts';
 import { RecordReader } from './record-bytes.ts';
 
-/** Reads the payload of an entry from its first record on. */
+/** Returns a reader positioned at the first record of an entry's payload. */
 export function recordsIn(payload: Uint8Array, position: Position): RecordReader {
   const from = RecordReader.over(payload, position);
   from.at = BATCH_HEADER_BYTES;
   return from;
 }
 
-/** A change in one of the next records, both by their numbers from 0; undefined: there is none. */
+/** Skips `index` records and returns change number `update` of the next one, or undefined if it has none. */
 export function changeAt(from: RecordReader, index: number, update: number): Update | undefined {
   for (; index > 0; index--) skipRecord(from);
   return update < skipToUpdates(from) ? updateAt(from, update) : undefined;
 }
 
-/** One of the next updates. The bytes may be used again. */
+/** Skips `update` updates and returns a copy of the next one, so that the reader's buffer can be reused. */
 export function updateAt(from: RecordReader, update: number): Update {
   for (; update > 0; update--) skipUpdate(from);
   const start = from.at;
@@ -36,7 +36,7 @@ export function skipRecord(from: RecordReader): void {
   for (let updates = skipToUpdates(from); updates > 0; updates--) skipUpdate(from);
 }
 
-/** Goes to the updates in a record, and returns how many there are; if none, to the end of the record. */
+/** Advances to a record's first update and returns the number of updates. Skips a record that has none. */
 export function skipToUpdates(from: RecordReader): number {
   const kind = from.byte();
   if (kind === RecordKind.UPDATE) return 1;

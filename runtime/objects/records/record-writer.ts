@@ -1,6 +1,7 @@
 /**
- * Writes records in the format of record.ts. An update is written once, when it is made; entries copy it.
- * There are few calls: in code that has just been loaded, each takes as long as a whole key.
+ * Encodes records in the format described in record.ts. An update is encoded once, when it is created, and
+ * later copied into its entry. The code avoids small helper functions: before the JIT has optimized it, a
+ * call costs as much as writing a key.
  */
 import { TWO_TO_32 } from '../../../shared-memory/words.ts';
 import { encodeFlat, FLAT_BYTES_MAX } from '../values/flat-value.ts';
@@ -23,27 +24,28 @@ import {
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
 const BYTES = 16 * 1024;
-/** More room than this is not kept for the next entry. */
+/** A larger entry buffer is not reused for small entries. */
 const KEPT_BYTES_MAX = 256 * 1024;
-/** The most that is written between two checks of the room. */
+/** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
-/** To copy more bytes than this, the runtime's own call is faster. */
+/** Above this many bytes, TypedArray.set() copies faster than a loop. */
 const SHORT = 96;
 const VIEW_BYTES_MAX = 512;
 
 const { UPDATE } = RecordKind;
 
+/** A growable write buffer. */
 class Output {
   bytes = Buffer.alloc(0);
   fields = new DataView(this.bytes.buffer);
-  /** Where the next byte goes. */
+  /** The write offset. */
   at = 0;
-  /** Beyond this, fewer than FIXED_BYTES are left. */
+  /** The last offset at which FIXED_BYTES still fit in the buffer. */
   limit = -1;
-  /** Views of the beginning of `bytes`, by length: to create one takes as long as to write a short entry. */
+  /** Cached prefixes of `bytes`, by length. Creating a subarray costs as much as writing a short entry. */
   views: Uint8Array[] = [];
 
-  /** Goes on in new memory, with the first `kept` bytes and room for `more`. */
+  /** Switches to a new buffer that holds the first `kept` bytes and has space for `more` bytes. */
   renew(more: number, kept = this.at): void {
     const before = this.bytes;
     this.limit = Math.max(BYTES, kept + more, 2 * kept);
@@ -58,13 +60,13 @@ class Output {
     this.at += 4;
   }
 
-  /** A safe integer, 0 or above. */
+  /** Writes a non-negative safe integer as 64 bits. */
   long(value: number): void {
     this.word(value);
     this.word(value / TWO_TO_32);
   }
 
-  /** Returns where it ends. */
+  /** Writes an object id at `at` and returns the end offset. */
   object(object: ObjectId, at: number): number {
     const isFirst = object < GENERATION;
     this.fields.setUint32(at, isFirst ? object : (object % GENERATION) + IS_LATER, true);
@@ -73,7 +75,7 @@ class Output {
     return at + 8;
   }
 
-  /** Needs room for two bytes a character. Returns where it ends. */
+  /** Writes a key at `at` and returns the end offset. The caller must reserve two bytes per character. */
   key(key: ObjectKey, at: number): number {
     const { bytes } = this;
     const { length } = key;
@@ -92,19 +94,20 @@ class Output {
     if (length > SHORT || from !== updates.bytes) {
       return this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
     }
-    // Whole words: both have room behind the end.
+    // Copy whole words. Both buffers have spare bytes after the end.
     const source = updates.fields;
     for (let i = 0; i < length; i += 4) fields.setInt32(at + i, source.getInt32(start + i));
   }
 }
 
-/** Updates follow each other here as they do in an entry, and are never overwritten. */
+/** The buffer for updates. They are laid out as in an entry and never overwritten. */
 const updates = new Output();
 const entry = new Output();
 
 /**
- * `framesOf`: see encodeValue(). `isOwn`: no other code has the operation, so the view needs no copy. Throws
- * ERR_INVALID_ARGUMENT, ERR_ENTRY_TOO_LARGE.
+ * Encodes an operation as an update. Throws ERR_INVALID_ARGUMENT or ERR_ENTRY_TOO_LARGE.
+ * @param framesOf Returns the `frames` argument of encodeValue().
+ * @param isOwn True if no other code holds the operation, so the view can use it without a copy.
  */
 export function updateOf(
   object: ObjectId,
@@ -113,7 +116,7 @@ export function updateOf(
   framesOf: (operation: unknown) => number,
   isOwn = false,
 ): Update {
-  // A copy FIRST: the log and the view get the same, whatever the caller does with the list.
+  // Copy FIRST, so that the log and the view get the same data even if the caller changes the array.
   const copy = isOwn ? operation : flatCopy(operation);
   const flat = Array.isArray(copy) ? written(object, keys, copy, undefined) : undefined;
   if (flat !== undefined) return flat;
@@ -121,7 +124,7 @@ export function updateOf(
   return written(object, keys, isOwn ? flatCopy(copy) : copy, value)!;
 }
 
-/** The update whose operation is encoded already. One without bytes drops the object. */
+/** Creates an update from an encoded operation. An update with zero bytes drops the object. */
 export function updateWith(
   object: ObjectId,
   keys: readonly ObjectKey[],
@@ -130,7 +133,10 @@ export function updateWith(
   return written(object, keys, undefined, { bytes, start: 0, end: bytes.length })!;
 }
 
-/** undefined: there is no `value`, and `operation` is not a flat list. Runs no code of the application. */
+/**
+ * Writes an update with the encoded `value`, or else with `operation` as a flat array. Returns undefined if
+ * the operation is not flat. Runs no application code.
+ */
 function written(
   object: ObjectId,
   keys: readonly ObjectKey[],
@@ -153,12 +159,12 @@ function written(
   to.at = end < 0 ? first : end;
   if (end < 0) return undefined;
   fields.setUint32(start - 4, end - start, true);
-  // A small update must not keep the memory of a large one alive.
+  // Switch buffers, so that later small updates do not keep this large buffer alive.
   if (most > BYTES) to.renew(0, 0);
   return { kind: UPDATE, object, keys, bytes, head: first + 1, start, end, operation };
 }
 
-/** The payload of an entry; overwritten by the next call. `size`: its length, if that is known. */
+/** Encodes the payload of an entry. The next call overwrites it. `size` is its length, if known. */
 export function encodeBatch(
   writer: number,
   number: number,
@@ -183,7 +189,7 @@ export function encodeBatch(
       continue;
     }
     let { end } = record;
-    // Those that were made one after the other are copied together.
+    // Updates that are adjacent in the buffer are copied in one step.
     for (; i < count; i++) {
       const next = records[i] as Update;
       if (next.head !== end + 1 || next.bytes !== record.bytes) break;
@@ -196,7 +202,7 @@ export function encodeBatch(
   return at <= VIEW_BYTES_MAX ? (to.views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
 }
 
-/** A record by itself, to be cut into parts. The bytes are the caller's own. */
+/** Encodes a single record, to be split into parts. The caller owns the returned bytes. */
 export function encodeRecord(record: BatchRecord): Uint8Array {
   const batch = encodeBatch(0, 0, [record], BATCH_HEADER_BYTES + recordBytes(record));
   entry.renew(0, 0);

@@ -1,20 +1,22 @@
 /**
- * What an entry of the objects holds: records, in the order in which they take effect.
+ * The format of the log entries that objects write. An entry holds records in the order in which they take
+ * effect.
  *
  *   entry       version · writer (incarnation, batch number) · number of records · records
  *   record      UPDATE      update
  *               COMMIT      snapshot · reads · updates
  *               PART        bytes of a larger record
- *               LARGE       snapshot · bytes · positions of its parts: an update or a commit
- *               MARK        number: here a checkpoint is taken (checkpoint.ts)
- *               CHECKPOINT  its index, a value
+ *               LARGE       snapshot · size · positions of the parts of an update or a commit
+ *               MARK        number; a checkpoint captures the state at this position
+ *               CHECKPOINT  the checkpoint's index, as a value
  *   update      object · keys · operation
  *   read        object · key, or the whole object
  *
- * Little-endian; operations are values (value-codec.ts). Reading never goes beyond the payload.
+ * Numbers are little-endian, and operations are encoded values (value-codec.ts). Reads are bounds-checked.
  *
- * What does not fit in an entry is sent ahead in parts, which mean nothing by themselves: only the record
- * that names them takes effect. If their writer dies before, they stay without effect.
+ * A record that does not fit in one entry is appended as PART records, followed by a LARGE record that
+ * lists them. Only the LARGE record takes effect, so the parts are harmless if their writer dies in
+ * between.
  */
 
 import { joinWords } from '../../../shared-memory/words.ts';
@@ -23,19 +25,19 @@ import type { ObjectKey } from '../values/object-key.ts';
 import type { Position, StreamId } from './log.ts';
 import { keyBytes, RecordReader } from './record-bytes.ts';
 
-/** The stream of the object, and how many objects had that stream before: usually none. */
+/** An object's stream id, plus GENERATION times the number of earlier objects that used the stream. */
 export type ObjectId = number;
 
 export const GENERATION = 2 ** 31;
 const GENERATIONS_MAX = 2 ** 21;
-/** Flag in an object's first word: its generation follows. */
+/** A flag in the first word of an encoded object id, set if a word with the generation follows. */
 export const IS_LATER = 0x8000_0000;
 
 export function streamOf(object: ObjectId): StreamId {
   return object < GENERATION ? object : object % GENERATION;
 }
 
-/** The id of the next object in the same stream; undefined: the stream cannot take any more. */
+/** Returns the id for the next object in the same stream, or undefined if the generations are used up. */
 export function nextIn(object: ObjectId): ObjectId | undefined {
   return object < GENERATION * GENERATIONS_MAX ? object + GENERATION : undefined;
 }
@@ -53,38 +55,41 @@ export const RecordKind = {
 export interface Update {
   readonly kind: typeof RecordKind.UPDATE;
   readonly object: ObjectId;
-  /** The keys that it changes; none: the whole object. */
+  /** The keys that the update changes. Empty means the whole object. */
   readonly keys: readonly ObjectKey[];
-  /** The encoded operation: [start, end) of `bytes`, which never change. NO_BYTES: only lengths count. */
+  /**
+   * An immutable buffer with the encoded operation at [start, end). It is NO_BYTES if `operation` was
+   * decoded in place; the offsets then give only the lengths.
+   */
   readonly bytes: Uint8Array;
-  /** [head, end) is all of the update, as a commit has it. */
+  /** The offset of the update's header. A commit record embeds the range [head, end). */
   readonly head: number;
   readonly start: number;
   readonly end: number;
-  /** The operation itself, if it is flat and was made here or read in place. An application gets copies. */
+  /** The decoded operation, if it is flat and was created here or read in place. Applications get a copy. */
   readonly operation: unknown;
-  /** For a record that was joined from parts: the position of the first one. */
+  /** The position of the first part, if the record was reassembled from parts. */
   readonly from?: Position;
 }
 
 export interface Read {
   readonly object: ObjectId;
-  /** undefined: the whole object. */
+  /** The key that was read, or undefined for the whole object. */
   readonly key: ObjectKey | undefined;
 }
 
-/** Changes that take effect together, or not at all. */
+/** The commit record of a transaction. Its updates take effect together or not at all. */
 export interface Commit {
   readonly kind: typeof RecordKind.COMMIT;
-  /** Every read saw the effect of all entries below it, and of none from it on. */
+  /** The reads saw the effects of exactly the entries below this position. */
   readonly snapshot: Position;
   readonly reads: readonly Read[];
   readonly updates: readonly Update[];
-  /** As in Update. */
+  /** See Update.from. */
   readonly from?: Position;
 }
 
-/** The keys of an update that relocates a value, which changes no key of the application. */
+/** The reserved key list of an update that relocates a value. It matches no application key. */
 export const RELOCATION_KEYS: readonly ObjectKey[] = ['r'];
 
 export function isRelocation({ keys }: Update): boolean {
@@ -94,7 +99,7 @@ export function isRelocation({ keys }: Update): boolean {
 /** A change made by an application. */
 export type ObjectRecord = Update | Commit;
 
-/** The streams of the objects that it changes. */
+/** Returns the streams of the objects that the record changes. */
 export function streamsOf(record: ObjectRecord): StreamId[] {
   if (record.kind === RecordKind.COMMIT && record.updates.length !== 1) {
     return [...new Set(record.updates.map(({ object }) => streamOf(object)))];
@@ -103,7 +108,7 @@ export function streamsOf(record: ObjectRecord): StreamId[] {
   return [object < GENERATION ? object : streamOf(object)];
 }
 
-/** A drop changes the whole object. Every other operation has bytes. */
+/** Returns true if the update drops its object. A drop is the only update with an empty operation. */
 export function isDrop({ start, end }: Update): boolean {
   return start === end;
 }
@@ -113,26 +118,26 @@ export interface Part {
   readonly bytes: Uint8Array;
 }
 
-/** A record that is in parts. */
+/** A record that lists the parts of a record too large for one entry. */
 export interface Large {
   readonly kind: typeof RecordKind.LARGE;
   /** The snapshot of the commit; for an update, the position of its first part. */
   readonly snapshot: Position;
   readonly bytes: number;
-  /** The positions of the parts, in order and ascending. */
+  /** The positions of the parts, ascending. */
   readonly parts: readonly Position[];
 }
 
-/** At such a mark no checkpoint is taken. */
+/** Mark numbers that do not start a checkpoint. */
 export const OtherMark = {
-  // 0 was written by earlier versions, which asked for states without a checkpoint.
-  /** The writer's process still writes the checkpoint of its last mark. */
+  // 0 is reserved: logs of earlier versions use it to request states without a checkpoint.
+  /** A heartbeat: the writer's process is still writing the checkpoint for its last mark. */
   STILL_WRITING: 1,
 } as const;
 
 export interface Mark {
   readonly kind: typeof RecordKind.MARK;
-  /** An OtherMark, or above them the writer's own number. */
+  /** An OtherMark value, or a higher number that the writer chose for a checkpoint. */
   readonly number: number;
 }
 
@@ -142,13 +147,13 @@ export function isOfCheckpoint({ number }: Mark): boolean {
 
 export interface CheckpointRecord {
   readonly kind: typeof RecordKind.CHECKPOINT;
-  /** Encoded. */
+  /** The encoded CheckpointIndex. */
   readonly index: Uint8Array;
 }
 
 export type BatchRecord = ObjectRecord | Part | Large | Mark | CheckpointRecord;
 
-/** The records of an entry, and who appended them: a number that its writer used once. */
+/** The records of one entry. `writer` and `number` together identify the entry uniquely. */
 export interface RecordBatch {
   readonly writer: number;
   readonly number: number;
@@ -163,10 +168,10 @@ const NO_KEYS: readonly ObjectKey[] = [];
 export const RECORD_VERSION = 1;
 export const BATCH_HEADER_BYTES = 1 + 4 + 8 + 2;
 export const BATCH_RECORDS_MAX = 0xffff;
-/** What an entry with one part takes beside the part's bytes. */
+/** The bytes that an entry with one PART record needs in addition to the part itself. */
 export const PART_OVERHEAD_BYTES = BATCH_HEADER_BYTES + 1 + 4;
 
-/** The record refers to the bytes. Throws ERR_CORRUPT if they are not a record. */
+/** Decodes one record, which shares memory with `bytes`. Throws ERR_CORRUPT if the bytes are invalid. */
 export function decodeRecord(bytes: Uint8Array, position: Position): BatchRecord {
   const from = RecordReader.over(bytes, position);
   const record = readRecord(from);
@@ -174,7 +179,7 @@ export function decodeRecord(bytes: Uint8Array, position: Position): BatchRecord
   return record;
 }
 
-/** How many bytes the record adds to an entry. */
+/** Returns the encoded size of a record. */
 export function recordBytes(record: BatchRecord): number {
   switch (record.kind) {
     case RecordKind.UPDATE:
@@ -239,7 +244,7 @@ export function readRecord(from: RecordReader, kind = from.byte()): BatchRecord 
   }
 }
 
-/** Lists mostly have one element; pushing to an empty array allocates room for seventeen. */
+/** Most lists have one element and use an array literal, because push() on [] allocates 17 slots. */
 function readCommit(from: RecordReader): Commit {
   const snapshot = from.long();
   const readCount = from.listLength();
@@ -275,6 +280,7 @@ function readBytes(from: RecordReader): Uint8Array {
   return from.bytes.subarray(start, from.at);
 }
 
+/** Reads an object id. */
 export function readObject(from: RecordReader): ObjectId {
   const { at } = from;
   from.at = at + 4;

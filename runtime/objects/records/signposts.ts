@@ -1,6 +1,6 @@
 /**
- * Where the changes are in a long entry, or in a record in parts. There may be a hundred thousand, so a
- * signpost stands every few KB, and a read of one change loads what lies between two of them:
+ * A sparse offset index for the changes in a long entry or a split record, which may hold 100,000 changes.
+ * The index has a point (▲) every few KB, so reading one change loads only the bytes between two points:
  *
  *   records   record · record · record · a large commit · record · record
  *             ▲                          ▲                ▲
@@ -15,14 +15,14 @@ import { decodeRecord, PART_OVERHEAD_BYTES, RecordKind, type Update } from './re
 import { RecordReader } from './record-bytes.ts';
 import * as scan from './record-scan.ts';
 
-/** At most this many bytes are between two signposts, unless a single change has more. */
+/** The maximum distance between two index points, unless a single change is larger. */
 export const APART_BYTES = 4096;
 
-/** Signposts along records, or along the updates of one. */
+/** The index points for a sequence of records, or for the updates of one record. */
 class Row {
-  /** Which record or update begins at each signpost, from 0. */
+  /** The zero-based number of the record or update at each index point. */
   readonly items: number[] = [];
-  /** At which byte it begins; behind these, where the last one ends. */
+  /** The byte offset of each index point, followed by the end offset of the last item. */
   readonly bytes: number[] = [];
 
   constructor(from: RecordReader, count: number, skip: (from: RecordReader) => void) {
@@ -41,16 +41,16 @@ class Row {
 
 export class Signposts {
   readonly #records: Row;
-  /** By the index of their record, if that is longer than a stretch between two signposts. */
+  /** Index points for the updates of each record larger than APART_BYTES, by record index. */
   readonly #updates = new Map<number, Row>();
-  /** The entries that have the bytes, at which byte each begins, and what it has in front of them. */
+  /** The entries that hold the bytes, the offset at which each entry starts, and each entry's header size. */
   readonly #entries: readonly Position[];
   readonly #starts: readonly number[];
   readonly #overhead: number;
-  /** How much they take, in numbers. */
+  /** The memory used by this index, counted in stored numbers. */
   readonly size: number;
 
-  /** Along the next `count` records. Throws ERR_CORRUPT. */
+  /** Indexes the next `count` records of the reader. Throws ERR_CORRUPT. */
   constructor(
     from: RecordReader,
     count: number,
@@ -75,8 +75,8 @@ export class Signposts {
   }
 
   /**
-   * The change at `update` in the record at `index`; a position: that has to be waited for; undefined: there
-   * is no such change. Throws ERR_TRIMMED, ERR_CORRUPT.
+   * Reads change number `update` of record number `index`. Returns a position if the caller must wait for
+   * that position first, and undefined if there is no such change. Throws ERR_TRIMMED or ERR_CORRUPT.
    */
   tryRead(loader: EntryLoader, index: number, update: number): Update | Position | undefined {
     const updates = this.#updates.get(index);
@@ -89,7 +89,7 @@ export class Signposts {
     return scan.changeAt(from, index - items[i], update);
   }
 
-  /** The bytes [start, end), valid until the next call. */
+  /** Returns bytes [start, end), valid until the next call, or a position that the caller must wait for. */
   #tryLoad(loader: EntryLoader, start: number, end: number): Uint8Array | Position {
     let whole: Uint8Array | undefined;
     for (let at = start, i = countOf(this.#starts, (one) => one <= start) - 1; ; i++) {
@@ -107,7 +107,7 @@ export class Signposts {
   }
 }
 
-/** Along all records in the payload of an entry. Throws ERR_CORRUPT. */
+/** Indexes all records in an entry's payload. Throws ERR_CORRUPT. */
 export function signpostsInEntry(payload: Uint8Array, position: Position): Signposts {
   const from = scan.recordsIn(payload, position);
   const count = from.fields.getUint16(from.at - 2, true);
@@ -115,8 +115,8 @@ export function signpostsInEntry(payload: Uint8Array, position: Position): Signp
 }
 
 /**
- * Along the record that is named at `index` of the entry at `position`, as if it were alone in an entry;
- * undefined: none is named there. Throws ERR_TRIMMED, ERR_CORRUPT.
+ * Indexes the split record whose LARGE record is at `index` in the entry at `position`. The reassembled
+ * record has index 0. Returns undefined if no LARGE record is there. Throws ERR_TRIMMED or ERR_CORRUPT.
  */
 export function* signpostsInParts(
   loader: EntryLoader,
@@ -133,7 +133,7 @@ export function* signpostsInParts(
       const from = RecordReader.over(whole, parts[0]);
       return new Signposts(from, 1, parts, starts, PART_OVERHEAD_BYTES);
     }
-    // The record that names the parts is itself in parts, since there are too many of them.
+    // The list of parts was too long for one entry, and was itself split into parts.
     record = decodeRecord(whole, parts[0]);
   }
   return undefined;

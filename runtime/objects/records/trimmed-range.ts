@@ -1,4 +1,4 @@
-/** What a reader misses that a trim has passed. */
+/** Helpers for a reader that has fallen behind the trim mark. */
 import { isTrimmedError } from './entry-loader.ts';
 import {
   type LogClient,
@@ -8,21 +8,21 @@ import {
   StreamReader,
 } from './log.ts';
 
-/** Whether the stream is known to have had no entry in [from, to), all of which is trimmed. */
+/** Returns true if the stream is known to have no entry in the trimmed range [from, to). */
 export function* isUnchanged(
   client: LogClient,
   stream: StreamId,
   from: Position,
   to: Position,
 ): Procedure<boolean> {
-  // Later entries, and the sequencer, name the positions of earlier ones.
+  // The sequencer and the backpointers of later entries give the positions of trimmed entries.
   const reader = new StreamReader(client, stream, from);
   if ((yield* unlessTrimmed(reader.sync())) === undefined) return false;
-  // A trimmed position may stand for all that a rebuilt sequencer does not know.
+  // After the sequencer is rebuilt, one trimmed position may stand for any number of unknown entries.
   return reader.nextPosition >= Math.max(to, client.memory.sequencer.trimMark());
 }
 
-/** As `procedure`, but returns undefined if a part of the log that it needs was trimmed. */
+/** Runs `procedure`, and returns undefined if it fails with ERR_TRIMMED. */
 export function* unlessTrimmed<T>(procedure: Procedure<T>): Procedure<T | undefined> {
   try {
     return yield* procedure;

@@ -1,13 +1,13 @@
 /**
- * The session of this thread, under which it holds its locks and ephemeral nodes. Other threads end it when
- * this thread's event loop was blocked for too long: they move its word in shared memory BEFORE they say so
- * in the log. The thread looks at the word BEFORE each entry that it appends, so it learns of the loss before
- * it does anything that relies on what it held:
+ * This thread's session, under which it holds locks and ephemeral nodes. Other threads end the session if
+ * this thread's event loop is blocked for too long. They advance its session word in shared memory BEFORE
+ * they record the end in the log. This thread checks the word BEFORE each append, so it detects the loss
+ * before it writes anything that relies on what it held:
  *
- *   others   its word is moved ──▶ "the session has ended" in the log, object by object
- *   thread   was blocked ─────────▶ looks at the word ──▶ what it was about to change is refused, once
+ *   other threads   advance the session word ──▶ append "session ended" for each object
+ *   this thread     was blocked ───────────────▶ checks the word ──▶ pending changes are rejected, once
  *
- * Nothing is refused if the thread lost only what it did not know it had, such as a place in a waiting line.
+ * No change is rejected if the thread lost nothing that had been granted, such as a place in a wait queue.
  */
 
 import { AsyncResource } from 'node:async_hooks';
@@ -17,13 +17,16 @@ import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';
 import { publish } from '../records/log.ts';
 
-/** Names a session of one thread, which may have had others before. */
+/**
+ * Identifies a session, under which a thread holds locks and ephemeral nodes. A thread whose session
+ * expires gets a new session with a different id. See docs/guides/sessions.md.
+ */
 export type SessionId = number;
 
-/** Of one thread, one after the other. */
+/** The maximum number of successive sessions of one thread. */
 const SESSIONS_MAX = 2 ** 20;
 
-/** The term of a change that is never refused: it is made for all threads, or gives something back. */
+/** The term for changes that are never rejected: those made on behalf of all threads, and releases. */
 export const ANY_TERM = Number.POSITIVE_INFINITY;
 
 export class OwnSession {
@@ -32,23 +35,23 @@ export class OwnSession {
   readonly incarnation: number;
   readonly #processes: ProcessTable | undefined;
   #number: number;
-  /** Other processes may have taken this one for dead: nothing is held until it has proved that it lives. */
+  /** True while other processes may consider this process dead. It holds nothing until it reconnects. */
   #isCutOff = false;
-  /** Something was requested under this session. Set here only. */
+  /** True once something was requested under this session. Only this class assigns the field. */
   isUsed = false;
   #hasLeft = false;
-  /** How many holds were granted under the session and not given back. */
+  /** The number of holds granted under the current session and not yet released. */
   #held = 0;
-  /** How many of the lost holds the thread has not heard about yet. */
+  /** The number of lost holds that the application has not been notified of. */
   #unheard = 0;
-  /** How many sessions with holds this thread knows to be lost: changes of earlier terms are refused. */
+  /** The number of sessions lost while they had holds. A change with a lower term is rejected. */
   losses = 0;
-  /** The term under which a change is made now: how many of the losses the thread has heard about. */
+  /** The term of new changes: the number of losses that the application has been notified of. */
   term = 0;
-  /** Holds whose signal was asked for: told when they are lost. */
+  /** The holds whose `signal` is in use. They are aborted when the session is lost. */
   readonly signalled = new Set<SessionHold>();
 
-  /** `processes`: if several share the log. */
+  /** @param processes The process table, if several processes share the log. */
   constructor(
     table: ViewTable,
     thread: ThreadIndex,
@@ -62,7 +65,7 @@ export class OwnSession {
     this.#number = table.beginSession(thread);
   }
 
-  /** The session under which to request something. Counts as a beat. */
+  /** Returns the session to use for a request, and records a heartbeat. */
   take(): SessionId {
     if (this.#hasLeft) return this.#id;
     if (!this.isUsed) this.#table.raiseUsers(this.incarnation);
@@ -71,26 +74,26 @@ export class OwnSession {
     return this.#id;
   }
 
-  /** Keeps the session going if it is used. If it has ended, the thread learns so, and has the next one. */
+  /** Records a heartbeat if the session is in use. If the session has ended, starts the next one. */
   beat(): void {
     if (!this.isUsed) return;
     while (!this.#table.beat(this.#thread, this.#number)) this.#lose();
   }
 
-  /** The thread's word will soon belong to another thread. */
+  /** Stops using the session word, because this thread's slot will be reassigned. */
   leave(): void {
     this.#hasLeft = true;
     this.isUsed = false;
   }
 
-  /** The log has ended without a close() in this thread: everything that the thread holds is lost. */
+  /** Called when the log ends without a close() in this thread. All holds are lost. */
   logEnded(): void {
     if (this.#hasLeft) return;
     this.leave();
     this.#lose();
   }
 
-  /** Whether it is a session of this thread, present or past. */
+  /** Returns true for a current or past session of this thread. */
   isOwn(session: SessionId): boolean {
     return incarnationOf(session) === this.incarnation;
   }
@@ -100,12 +103,12 @@ export class OwnSession {
     return session === this.#id && !this.#isCutOff;
   }
 
-  /** Called when the log says that the session has ended. */
+  /** Called when the log records that the session has ended. */
   lost(session: SessionId): void {
     if (this.isLive(session)) this.#end();
   }
 
-  /** Records a grant. `isGone`: whether the log says that it was given back, as in a transaction. */
+  /** Records a grant. `isGone` reports whether the log shows the hold as released, as by a transaction. */
   hold(session: SessionId, isGone = () => false): SessionHold {
     if (session === this.#id) this.#held++;
     return new SessionHold(this, session, isGone);
@@ -117,19 +120,21 @@ export class OwnSession {
     else if (this.#unheard > 0 && --this.#unheard === 0) this.term = this.losses;
   }
 
-  /** BEFORE a change is appended: whether it was made in ignorance of a loss, and has to be refused. */
+  /**
+   * Returns true if a change made in `term` predates a loss and must be rejected. Call it BEFORE appending.
+   */
   isOver(term: number): boolean {
     this.#look();
     return term < this.losses;
   }
 
-  /** Why a change is refused. From here on the thread has heard of the loss. */
+  /** Returns the error for a rejected change, and counts the loss as reported. */
   refusal(): TangoError {
     this.hear();
     return expiredError();
   }
 
-  /** Called when the thread learns in some other way that its session has ended. */
+  /** Counts all losses as reported to the application, so that new changes are accepted. */
   hear(): void {
     this.term = this.losses;
     this.#unheard = 0;
@@ -139,7 +144,7 @@ export class OwnSession {
     return this.incarnation * SESSIONS_MAX + this.#number;
   }
 
-  /** For a thread that finds out itself, before another one has moved its word. */
+  /** Ends the session when this thread detects the loss before another thread has advanced its word. */
   #end(): void {
     this.#table.endSession(this.#thread, this.#table.beats(this.#thread));
     this.#lose();
@@ -163,14 +168,14 @@ export class OwnSession {
     const holds = [...this.signalled].filter((hold) => !hold.isGone);
     this.signalled.clear();
     if (holds.length === 0) return;
-    // Not from within a change or a pass over the log: a listener may begin others.
+    // Defer the listeners. They may start changes, which must not nest in a change or a playback pass.
     void Promise.resolve().then(() => {
       for (const hold of holds) hold.lost();
     });
   }
 }
 
-/** Something that a thread holds under its session until it gives it back. */
+/** A resource, such as a lock, that a thread holds under its session until it releases it. */
 export class SessionHold {
   readonly #own: OwnSession;
   readonly session: SessionId;
@@ -178,7 +183,7 @@ export class SessionHold {
   readonly #isGone: () => boolean;
   #isGivenBack = false;
   #controller: AbortController | undefined;
-  /** Of the code that has asked for the signal: its listeners are called there. */
+  /** The async context that first accessed `signal`. Abort listeners run in this context. */
   #context: AsyncResource | undefined;
 
   constructor(own: OwnSession, session: SessionId, isGone: () => boolean) {
@@ -195,21 +200,21 @@ export class SessionHold {
     return this.#isGone();
   }
 
-  /** Aborted with ERR_SESSION_EXPIRED if it is lost with the session, but not when it is given back. */
+  /** Aborted with ERR_SESSION_EXPIRED if the hold is lost with the session. A release does not abort it. */
   get signal(): AbortSignal {
     const isAsked = this.#controller !== undefined;
     this.#controller ??= new AbortController();
     this.#context ??= new AsyncResource('LockHold.signal');
-    // Checked each time: during a long computation nothing else had a chance to.
+    // Check on every access, because no timer runs during a long computation.
     if (!this.#isGivenBack && !this.isLive) this.lost();
     else if (!this.#isGivenBack && !isAsked) this.#own.signalled.add(this);
     return this.#controller.signal;
   }
 
-  /** May be called more than once. */
+  /** Releases the hold. Calling it again has no effect. */
   giveBack(): void {
     if (this.#isGivenBack) return;
-    // It was lost before that: a signal that is asked for later has to say so.
+    // If the hold is already lost, abort the signal now, so that a later access shows the loss.
     if (!this.isLive) void this.signal;
     this.#isGivenBack = true;
     this.#own.givenBack(this);
@@ -220,17 +225,17 @@ export class SessionHold {
   }
 }
 
-/** The thread whose session it is. */
+/** Returns the incarnation of the thread that owns the session. */
 export function incarnationOf(session: SessionId): number {
   return Math.floor(session / SESSIONS_MAX);
 }
 
-/** A session id that stands for the thread, for a holder that only needs to learn of the thread's death. */
+/** Returns a session id that represents the thread, for a holder that only tracks the thread's exit. */
 export function firstSessionOf(incarnation: number): SessionId {
   return incarnation * SESSIONS_MAX;
 }
 
-/** The session's number, as stored in the thread's word. */
+/** Returns the session's number, as stored in the thread's session word. */
 export function numberOf(session: SessionId): number {
   return session % SESSIONS_MAX;
 }

@@ -1,16 +1,17 @@
 /**
- * Sessions: what a thread holds for as long as it lives, in locks and as ephemeral nodes. A session ends with
- * its thread (closed, dead), or when the thread's event loop was blocked for too long. Views know which
- * session holds what; the first thread to notice an end appends it to the log, at one place for all threads.
+ * Detects ended sessions and releases their locks and ephemeral nodes. A session ends when its thread
+ * closes the log, exits, or blocks its event loop for too long. Views track which session holds what. The
+ * first thread to detect an end appends it to the log, so it takes effect at the same position in all
+ * threads.
  *
- *   thread A ──beats──▶ view table ◀──looks, ends── thread B ──"A's session has ended"──▶ log
+ *   thread A ──heartbeats──▶ view table ◀──polls, ends── thread B ──"A's session ended"──▶ log
  *
- * One thread ends the session in the table first, and only if A has not beaten meanwhile. From then on A
- * learns of it (own-session.ts), and every thread that finds something of the session in an object says so in
- * the log, even if thread B has died. What was ended in the log stays ended, whatever its thread believes.
+ * Thread B first ends the session in the view table, which succeeds only if A has sent no heartbeat since
+ * the check. From then on A can detect the loss (own-session.ts), and any thread that finds the session in
+ * an object appends the end, even if B has died. An end that is recorded in the log is final.
  *
- * Where processes share the log, the gateway of each looks instead, and tells all threads everywhere
- * (runtime/cluster/ended-threads.ts): only it knows when all that a thread had sent is in the log.
+ * In a cluster, each process's gateway does the polling and notifies all processes
+ * (runtime/cluster/ended-threads.ts). Only the gateway knows when all of a thread's appends are in the log.
  */
 
 import type { SessionLife } from '../../../shared-memory/process-table.ts';
@@ -23,23 +24,23 @@ import { isCorrupt } from '../records/change-errors.ts';
 import type { LogClient } from '../records/log.ts';
 import { incarnationOf, numberOf, OwnSession, type SessionId } from './own-session.ts';
 
-/** An object in which sessions hold something. */
+/** An object in which sessions can hold resources. */
 export interface SessionHolder {
-  /** Sessions that hold something. */
+  /** Returns the sessions that currently hold something. */
   sessions(): Iterable<SessionId>;
-  /** Sessions that ended while their thread was alive: remembered for as long as it lives. */
+  /** Returns the sessions that expired while their thread was alive. They are retained until it exits. */
   endedSessions(): Iterable<SessionId>;
-  /** Appends that the session has ended, and plays it. `isDead`: its thread will append nothing more. */
+  /** Appends and plays the end of a session. `isDead` is true if its thread will append nothing more. */
   endSession(session: SessionId, isDead: boolean): Promise<void>;
-  /** Called now and then: gives back what this thread holds, but no code in it knows of. */
+  /** Called periodically to release anything that this thread holds but no local code is tracking. */
   giveBack?(): void;
-  /** Called BEFORE the thread closes the log, or after the log has ended: releases what no session holds. */
+  /** Releases whatever is not tied to a session. Called BEFORE close(), or after the log has ended. */
   leave?(): void;
   /** True while the holder needs leave() even though its view shows no session. */
   isBusy?(): boolean;
 }
 
-/** 'ended': in the table, but not yet in all objects. */
+/** 'ended' means ended in the view table, but perhaps not in all objects. 'stalled' means no heartbeats. */
 type Life = SessionLife | 'stalled';
 
 export class Sessions {
@@ -48,7 +49,7 @@ export class Sessions {
   /** Plays this thread's views up to the tail, without blocking. */
   readonly follow: () => Promise<unknown>;
   readonly #holders = new Set<SessionHolder>();
-  /** Ends that are on their way to the log. */
+  /** The session ends that are being appended, by holder. */
   readonly #ending = new WeakMap<SessionHolder, Map<SessionId, Promise<void>>>();
   readonly #stalls: Stalls;
   readonly #lookMs: number;
@@ -64,7 +65,7 @@ export class Sessions {
     this.#stalls = sessionStalls(memory.views, times.sessionTimeoutMs);
   }
 
-  /** Whether this thread or the owner has closed the log. Unlike a read, this never lags behind. */
+  /** True if this thread or the owner has closed the log. Unlike a read, this is never stale. */
   get isLogClosed(): boolean {
     return this.#isClosed || this.#memory.threads.closed();
   }
@@ -74,13 +75,13 @@ export class Sessions {
     return this.#memory.processes?.isCutOff() ?? false;
   }
 
-  /** The session under which this thread requests something; once that has ended, the next one. */
+  /** Returns the session to use for a request, starting a new one if the last has ended. */
   take(): SessionId {
     this.#begin();
     return this.own.take();
   }
 
-  /** The object has something that sessions hold: from here on it learns when they end. */
+  /** Registers an object in which sessions hold something, so that it is notified when they end. */
   watch(holder: SessionHolder): void {
     if (this.#isClosed) return;
     this.#holders.add(holder);
@@ -88,8 +89,8 @@ export class Sessions {
   }
 
   /**
-   * AFTER an object was opened, and BEFORE its first read: ends what dead threads hold in it, for example
-   * those of a killed process. Never rejects: what fails is tried again later.
+   * Releases what dead threads hold in an object, for example after a process was killed. Call it AFTER the
+   * object is opened and BEFORE its first read. Never rejects: failures are retried at the next poll.
    */
   async endDead(object: unknown): Promise<void> {
     const holder = object as SessionHolder;
@@ -108,7 +109,7 @@ export class Sessions {
     return Promise.all(dead.map((session) => this.#end(holder, session)));
   }
 
-  /** The log has ended without a close() in this thread. Holders abort their work. */
+  /** Called when the log ends without a close() in this thread. Holders abort their work. */
   logEnded(): void {
     for (const holder of this.#holders) holder.leave?.();
     this.own.logEnded();
@@ -118,14 +119,14 @@ export class Sessions {
     this.#holders.delete(holder as SessionHolder);
   }
 
-  /** Whether the session's thread will append nothing more: it has exited, or closed the log. */
+  /** Returns true if the session's thread has exited or closed the log, and so will append nothing more. */
   isDead(session: SessionId): boolean {
     const told = this.#toldOf(session);
     if (told !== undefined) return told === 'dead';
     return this.#threadOf(incarnationOf(session)) === undefined;
   }
 
-  /** BEFORE the thread leaves the log: gives up what it holds, so that no other thread waits for it. */
+  /** Releases everything this thread holds, so that no other thread waits. Call it BEFORE detaching. */
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
@@ -140,7 +141,7 @@ export class Sessions {
     this.own.leave();
   }
 
-  /** The incarnations of all threads that this process has had so far. */
+  /** Returns the range of incarnations of all threads that this process has had so far. */
   ofProcess(): readonly [first: number, last: number] {
     const last = this.#memory.threads.numbered();
     return [
@@ -150,7 +151,7 @@ export class Sessions {
   }
 
   #begin(): void {
-    // What is still played has holders, too, and this place in the table soon belongs to another thread.
+    // After close(), playback may still register holders, but this thread's slot must not be written.
     if (this.#timer !== undefined || this.#isClosed) return;
     this.own.beat();
     this.#timer = setInterval(() => this.#look(), this.#lookMs).unref();
@@ -181,16 +182,16 @@ export class Sessions {
     }
   }
 
-  /** Never rejects. */
+  /** Appends the end of a session to one holder, unless that is in progress. Never rejects. */
   #end(holder: SessionHolder, session: SessionId): Promise<void> {
     const ending = this.#ending.get(holder) ?? new Map<SessionId, Promise<void>>();
     const before = ending.get(session);
     if (before !== undefined) return before;
-    // It may have ended already, and this thread has not read that.
+    // Catch up first, because another thread may have appended the end already.
     const end = this.follow()
       .then(() => this.#endNow(holder, session))
       .catch((error: unknown) => {
-        // A view that is not to be trusted is given up; any other failure is tried again at the next look.
+        // Stop watching a failed view. Any other failure is retried at the next poll.
         if (isCorrupt(error)) this.unwatch(holder);
       })
       .finally(() => ending.delete(session));
@@ -204,7 +205,7 @@ export class Sessions {
     if (isHolding && this.#hasEnded(session)) await holder.endSession(session, false);
   }
 
-  /** Ends the session in the table, if its thread stands still. */
+  /** Returns true if the session has ended. Ends it in the view table first if its thread has stalled. */
   #hasEnded(session: SessionId): boolean {
     const told = this.#toldOf(session);
     if (told !== undefined) return told !== 'alive';
@@ -214,12 +215,15 @@ export class Sessions {
     if (beats !== undefined && this.#isLive(thread, session))
       this.#memory.views.endSession(thread, beats);
     if (this.#isLive(thread, session)) return false;
-    // Another thread may have been faster, and have died before its notice.
+    // Notify all threads, since another thread may have ended the session and died before notifying.
     this.#memory.threads.notice();
     return true;
   }
 
-  /** `threads`: those whose beats were looked at, once for all objects, since looks are counted. */
+  /**
+   * Returns the session's status. `threads` caches lookups within a poll: stalls are detected by counting
+   * checks, so each thread must be checked only once per poll.
+   */
   #lifeOf(session: SessionId, threads: Map<number, ThreadIndex | undefined>): Life {
     const told = this.#toldOf(session);
     if (told !== undefined) return told;
@@ -239,7 +243,7 @@ export class Sessions {
     return this.#memory.views.isLive(thread, numberOf(session));
   }
 
-  /** What gateways have told; undefined: there are none. */
+  /** Returns the session's status as published by the gateways, or undefined outside a cluster. */
   #toldOf(session: SessionId): SessionLife | undefined {
     return this.#memory.processes?.lifeOf(incarnationOf(session), numberOf(session));
   }

@@ -1,4 +1,4 @@
-/** Binary search: how many elements are wanted, all of which are at the beginning of `list`. */
+/** Counts the elements that satisfy `isWanted` by binary search. They must form a prefix of `list`. */
 export function countOf<T>(list: readonly T[], isWanted: (element: T) => boolean): number {
   let low = 0;
   let high = list.length;

@@ -1,6 +1,7 @@
 /**
- * Writes and reads a short list of numbers, short texts and the like, as most changes are, in one function:
- * in code that has just been loaded, a call takes as long as all of that. The format: value-format.ts.
+ * The fast path of the value codec, for flat arrays: short arrays of numbers, short ASCII strings, booleans
+ * and null. Most operations have this form. Each direction is a single function, because calls dominate the
+ * cost before the JIT has optimized the code. See value-format.ts for the format.
  */
 import { textOf } from './known-texts.ts';
 import {
@@ -21,7 +22,7 @@ import {
 
 export const FLAT_BYTES_MAX = 1 + SHORT_ARRAY_MAX * (SHORT_TEXT_MAX + 1);
 
-/** Writes the list from `at` on, and returns where it ends; -1: something else is in it. */
+/** Writes the array at offset `at` and returns the end offset, or -1 if the array is not flat. */
 export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number): number {
   const { length } = values;
   if (length > SHORT_ARRAY_MAX) return -1;
@@ -60,7 +61,7 @@ export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number
   return at;
 }
 
-/** undefined: something else is there, or it is not intact. */
+/** Decodes a flat array. Returns undefined if the bytes hold any other value or are invalid. */
 export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[] | undefined {
   const length = bytes[start] - SHORT_ARRAY;
   if (start >= end || length < 0 || length > SHORT_ARRAY_MAX) return undefined;
@@ -84,7 +85,7 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
       values[i] = bytes.readDoubleLE(at);
       at += 8;
     } else if (head === ASCII_TEXT && (bytes[at] & bytes[at + 1]) < 0x80) {
-      // Its count has one byte or two.
+      // The length has one or two bytes.
       const characters = bytes[at] < 0x80 ? bytes[at++] : (bytes[at++] & 0x7f) | (bytes[at++] << 7);
       values[i] = bytes.toString('latin1', at, (at += characters));
     } else if (head === TRUE || head === FALSE) values[i] = head === TRUE;

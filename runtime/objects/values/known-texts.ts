@@ -1,11 +1,11 @@
-/** Short texts that were read recently: most are keys or the names of properties, and come again. */
+/** A cache of recently decoded short strings. Most are keys or property names, which recur. */
 
-/** Longer ones are left to the runtime's own call. */
+/** Longer strings bypass the cache. */
 const LENGTH_MAX = 24;
 const KNOWN_MAX = 2048;
 const known: string[] = new Array(KNOWN_MAX).fill('');
 
-/** The text whose characters are the bytes [from, from + length). */
+/** Decodes bytes [from, from + length) as a Latin-1 string. */
 export function textOf(bytes: Buffer, from: number, length: number): string {
   if (length > LENGTH_MAX) return bytes.toString('latin1', from, from + length);
   let hash = length;

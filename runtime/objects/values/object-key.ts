@@ -1,4 +1,4 @@
-/** Keys of keyed objects as strings: in all threads, equal keys and no others have equal strings. */
+/** Encodes keys as strings. In every thread, two keys have the same string exactly if they are equal. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { decodeValue, encodeValue } from './value-codec.ts';
 import { Role } from './value-encoder.ts';
@@ -11,16 +11,16 @@ const TEXT = 's';
 const NUMBER = 'n';
 const VALUE = 'v';
 
-/** A key is usually read and then changed. */
+/** Cache the last key, because a key is usually read and then changed. */
 let lastText = '';
 let lastKey = TEXT;
 let lastNumber = 0;
 let lastNumberKey = `${NUMBER}0`;
 
 /**
- * Strings and numbers are distinct, -0 is 0, and NaN equals itself, as in a Map. Other values are equal if
- * they have the same content in the same order. Throws ERR_INVALID_ARGUMENT for a key that cannot be
- * encoded or is longer than KEY_BYTES_MAX.
+ * Encodes a key. As in a Map, strings and numbers are distinct, -0 equals 0, and NaN equals itself. Other
+ * values are equal if they have the same content in the same order. Throws ERR_INVALID_ARGUMENT if the key
+ * cannot be encoded or is longer than KEY_BYTES_MAX.
  */
 export function encodeKey(key: unknown): ObjectKey {
   if (typeof key === 'string') {
@@ -46,7 +46,7 @@ export function decodeKey(key: ObjectKey): unknown {
   return decodeValue(Buffer.from(rest, 'latin1'));
 }
 
-/** Of a string, or of another value's encoding. */
+/** Checks the length of a string key, or of the encoding of any other key. */
 function checkLength({ length }: { readonly length: number }): void {
   if (length <= KEY_BYTES_MAX) return;
   const text = `a key may have at most ${KEY_BYTES_MAX} characters, or bytes: length=${length}`;

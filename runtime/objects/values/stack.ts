@@ -1,6 +1,6 @@
-/** A list that is emptied again and again. An array would release its memory each time. */
+/** A stack that retains its capacity when it is emptied. A plain array would release its memory each time. */
 export class Stack<T> {
-  /** Those below `length`; the others are undefined. */
+  /** The items. Slots at or above `length` are undefined. */
   readonly items: (T | undefined)[] = [];
   length = 0;
 
@@ -8,10 +8,10 @@ export class Stack<T> {
     this.items[this.length++] = item;
   }
 
-  /** Keeps the first `length`. */
+  /** Truncates the stack to `length` items. */
   cut(length: number): void {
     while (this.length > length) this.items[--this.length] = undefined;
-    // Releases what a large value needed.
+    // Release the capacity that an unusually large value needed.
     if (length === 0 && this.items.length > KEPT_MAX) this.items.length = 0;
   }
 }

@@ -1,4 +1,4 @@
-/** Which built-in class an object has, whichever realm (vm context, test framework) made it. */
+/** Identifies the built-in class of an object, even if it comes from another realm such as a vm context. */
 import { types } from 'node:util';
 import { BYTE_CLASSES } from './value-format.ts';
 
@@ -6,14 +6,14 @@ const CLASSES = ['Object', 'Array', 'Map', 'Set', 'Date', 'RegExp', ...BYTE_CLAS
 
 export type ValueClass = (typeof CLASSES)[number];
 
-/** By prototype; null: none of them. */
+/** Caches the class for each prototype. null marks an unsupported class. */
 const known = new WeakMap<object, ValueClass | null>([
   [Buffer.prototype, 'Buffer'],
-  // Next.js makes a function of its own the constructor of all dates.
+  // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
   [Date.prototype, 'Date'],
 ]);
 
-/** An object without a prototype is plain. undefined: a class that cannot be stored. */
+/** Returns the class of a value, or undefined if it is unsupported. A null prototype counts as 'Object'. */
 export function classOf(value: object): ValueClass | undefined {
   const prototype: object | null = Object.getPrototypeOf(value);
   if (prototype === null) return 'Object';
@@ -25,7 +25,7 @@ export function classOf(value: object): ValueClass | undefined {
   return found ?? fakeDate(value);
 }
 
-/** How an error names the class of an object that is refused. */
+/** Returns the class name to show in the error for an unsupported object. */
 export function classNameOf(value: object): string {
   const maker: unknown = Object.getPrototypeOf(value)?.constructor;
   return typeof maker === 'function' && maker.name !== '' ? maker.name : 'a class';
@@ -37,7 +37,7 @@ function nativeClass(maker: unknown, prototype: object): ValueClass | undefined 
   return isNative ? CLASSES.find((name) => name === maker.name) : undefined;
 }
 
-/** Fake timers derive a class from Date, whose dates have the real one as their constructor. */
+/** Recognizes the dates of fake timers, which subclass Date but keep the real Date as `constructor`. */
 function fakeDate(value: object): 'Date' | undefined {
   if (!types.isDate(value)) return undefined;
   const maker = value.constructor;

@@ -1,14 +1,12 @@
 /**
- * Converts values of the application to bytes and back. What comes back has the same content, wherever
- * the value was made: numbers, strings, null, undefined, bigints, arrays with their holes, plain objects
- * whatever their properties are called, maps, sets, dates, regular expressions, bytes, typed arrays, and
- * cycles of them. An object is stored as its own enumerable properties: symbols are left out, as in
- * JSON, and each getter is read once. Everything else is refused.
+ * Converts application values to bytes and back. It supports numbers, strings, booleans, null, undefined,
+ * bigints, arrays (also sparse), plain objects with any property names, maps, sets, dates, regular
+ * expressions, buffers, typed arrays and cycles, from any realm. An object is stored as its own enumerable
+ * properties. Symbol keys are omitted, as in JSON, and each getter is read once. Anything else is rejected.
  *
- * The format is our own (value-format.ts), since no existing one covers all of that with bytes that
- * depend on the value alone: `v8.serialize` shows how a number or a string happens to be held in memory,
- * and msgpack libraries remember what they learned from earlier values, which some property names can
- * break.
+ * The format is custom (value-format.ts), because the bytes must depend on the value alone. The output of
+ * `v8.serialize` depends on how a number or string is represented in memory. msgpack libraries carry state
+ * from one value to the next, and some property names can corrupt that state.
  */
 import { decodeFlat } from './flat-value.ts';
 import { ValueDecoder } from './value-decoder.ts';
@@ -16,13 +14,14 @@ import { Role, ValueEncoder } from './value-encoder.ts';
 import type { EncodedBytes } from './value-format.ts';
 
 const decoder = new ValueDecoder();
-/** undefined while it is at work: what a getter encodes meanwhile gets another encoder. */
+/** The shared encoder. Undefined while in use, so that a getter that encodes a value gets a new encoder. */
 let encoder: ValueEncoder | undefined = new ValueEncoder();
 
 /**
- * The bytes are the caller's own. Throws ERR_INVALID_ARGUMENT, naming the place, for what cannot be
- * encoded, and ERR_ENTRY_TOO_LARGE for an operation. `frames`: how many arrays an operation has around the
- * application's values.
+ * Encodes a value. The caller owns the returned bytes. Throws ERR_INVALID_ARGUMENT, with the path of the
+ * offending part, if the value cannot be encoded, and ERR_ENTRY_TOO_LARGE if an operation is too large.
+ * @param what Describes the value in error messages.
+ * @param frames How many levels of arrays an operation wraps around the application's values.
  */
 export function encodeValue(
   value: unknown,
@@ -34,7 +33,7 @@ export function encodeValue(
   return bytes.subarray(start, end);
 }
 
-/** As encodeValue, for a value that is written elsewhere soon. */
+/** Like encodeValue(), but returns a range of a buffer, for callers that copy the bytes elsewhere. */
 export function encoded(value: unknown, what: string, role: Role, frames: number): EncodedBytes {
   const own = encoder ?? new ValueEncoder();
   encoder = undefined;
@@ -45,7 +44,7 @@ export function encoded(value: unknown, what: string, role: Role, frames: number
   }
 }
 
-/** Nothing in the result refers to `bytes`. Throws ERR_CORRUPT if they are not a value. */
+/** Decodes a value. The result shares no memory with `bytes`. Throws ERR_CORRUPT for invalid bytes. */
 export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): unknown {
   const source = Buffer.isBuffer(bytes)
     ? bytes
@@ -53,29 +52,29 @@ export function decodeValue(bytes: Uint8Array, start = 0, end = bytes.length): u
   return decodeFlat(source, start, end) ?? decoder.decode(source, start, end);
 }
 
-/** As decodeValue, for an object: its first `count` properties. The others are not looked at. */
+/** Decodes only the first `count` properties of an encoded object. */
 export function decodeFirst(bytes: Uint8Array, count: number): object {
   const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return decoder.decode(source, 0, source.length, count) as object;
 }
 
-/** Checking a longer array would take as long as decoding it. */
+/** The longest array that flatCopy() accepts. Checking a longer one would cost as much as decoding it. */
 const FLAT_MAX = 64;
 
 /**
- * A copy of a value that nothing can change from outside: a number, a string, an array of these, and so
- * on. undefined for every other value, which has to be decoded.
+ * Returns a primitive as it is, or a copy of a short array of primitives. Returns undefined for any other
+ * value, which must be copied by encoding and decoding it.
  */
 export function flatCopy(value: unknown): unknown {
   if (!Array.isArray(value)) return isPrimitive(value) ? value : undefined;
   if (Object.getPrototypeOf(value) !== Array.prototype || value.length > FLAT_MAX) return undefined;
-  // FIRST: each getter is read once.
+  // Copy BEFORE checking, so that each getter is read only once.
   const copy = value.slice();
   for (let i = 0; i < copy.length; i++) if (!isPrimitive(copy[i])) return undefined;
   return copy;
 }
 
-/** undefined does not count: it may be a hole. */
+/** Excludes undefined, because an undefined element may be a hole. */
 function isPrimitive(value: unknown): boolean {
   const type = typeof value;
   return type === 'number' || type === 'string' || type === 'boolean' || value === null;

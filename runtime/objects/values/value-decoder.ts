@@ -1,4 +1,4 @@
-/** Reads values in the format of value-format.ts. Nothing that it returns refers to the bytes. */
+/** Decodes the format described in value-format.ts. Results share no memory with the input. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { textOf } from './known-texts.ts';
@@ -8,27 +8,27 @@ import * as format from './value-format.ts';
 /** The property names of an object. */
 interface Shape {
   readonly names: readonly string[];
-  /** None of the names means something on every object, as `__proto__` and `constructor` do. */
+  /** True if no name exists on Object.prototype, as `__proto__` and `constructor` do. */
   readonly isPlain: boolean;
 }
 
-/** The real class, even while a test has replaced the global one. */
+/** The real Date class, saved in case fake timers replace the global. */
 const RealDate = Date;
 
-/** A property as assignment makes it. */
+/** The descriptor of an ordinary data property. */
 const OWN = { writable: true, enumerable: true, configurable: true };
 
-/** Runs no code of the application, so one decoder is enough for a thread. */
+/** The decoder runs no application code and is never re-entered, so one instance per thread is enough. */
 export class ValueDecoder {
   #bytes: Buffer = Buffer.alloc(0);
   #at = 0;
   #end = 0;
   #hasReferences = false;
-  /** In the order in which they began; kept only if there are references to them. */
+  /** The decoded objects in order of appearance. Filled only if the value contains references. */
   readonly #objects = new Stack<object>();
   readonly #shapes = new Stack<Shape>();
 
-  /** Decodes the bytes in [start, end). Throws ERR_CORRUPT if they are not a value. See decodeFirst(). */
+  /** Decodes bytes [start, end), or only the `first` properties of an object. Throws ERR_CORRUPT. */
   decode(bytes: Buffer, start: number, end: number, first?: number): unknown {
     this.#bytes = bytes;
     this.#at = start;
@@ -41,7 +41,7 @@ export class ValueDecoder {
       if (this.#at !== end) throw this.#corrupt();
       return value;
     } catch (error) {
-      // The bytes describe a bigint, string or regular expression that cannot exist.
+      // Any other error means that the bytes describe an invalid bigint, string or regular expression.
       throw error instanceof TangoError ? error : this.#corrupt(error);
     } finally {
       this.#objects.cut(0);
@@ -140,7 +140,7 @@ export class ValueDecoder {
     return this.#bytes[this.#at++];
   }
 
-  /** Passes over this many bytes, and returns where they begin. */
+  /** Skips `bytes` bytes and returns their start offset. */
   #skip(bytes: number): number {
     const at = this.#at;
     if (bytes > this.#end - at) throw this.#corrupt();
@@ -158,7 +158,7 @@ export class ValueDecoder {
     throw this.#corrupt();
   }
 
-  /** The length of something that has at least one byte per element. */
+  /** Reads an element count, and checks that at least one byte per element remains. */
   #length(): number {
     const count = this.#count();
     if (count > this.#end - this.#at) throw this.#corrupt();
@@ -200,7 +200,7 @@ export class ValueDecoder {
     const object: Record<string, unknown> = this.#begun({});
     for (let i = 0; i < names.length; i++) {
       if (isPlain) object[names[i]] = this.#read();
-      // Assignment would change what the object inherits, or fail where that is frozen.
+      // Assignment would set the prototype, or fail if Object.prototype is frozen.
       else Object.defineProperty(object, names[i], { ...OWN, value: this.#read() });
     }
     return object;
@@ -220,7 +220,7 @@ export class ValueDecoder {
     return set;
   }
 
-  /** The result has memory of its own. */
+  /** Decodes binary data into a new buffer. */
   #binary(): object {
     const number = this.#byte();
     const name = format.BYTE_CLASSES[number];

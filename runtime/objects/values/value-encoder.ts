@@ -1,50 +1,50 @@
-/** Writes values in the format of value-format.ts. */
+/** Encodes values in the format described in value-format.ts. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
 import { CHANGE, COMPOSED, KEY, type Limits, Refusal, refusedAt } from './value-limits.ts';
 
-/** Values are written one after the other into a chunk of this size. */
+/** Consecutive values share a buffer of this size. */
 const CHUNK_BYTES = 8192;
-/** The most that a value takes beside its own bytes. */
+/** An upper bound for the size of a value's tag and length. */
 const HEAD_BYTES = 16;
-/** More holes are taken for a mistake, too, such as an id used as an index. */
+/** An array with more holes is rejected as a likely mistake, such as an id used as an index. */
 const HOLES_MAX = 1 << 20;
-/** Among this many objects, a linear search finds one faster than a map does. */
+/** Up to this many objects, a linear search is faster than a Map. */
 const WALKED_MAX = 16;
 
-/** What the value is encoded for. */
+/** The purpose of an encoding. It determines the size limit and how repeated objects are written. */
 export const Role = {
   /**
-   * A state, or another value that the product has composed: of any size. An object that occurs again is
-   * written as a reference, and comes back as one.
+   * A state or another internal value, of any size. An object that occurs twice is written as a reference,
+   * and decodes to a single shared object.
    */
   VALUE: 0,
   /**
-   * As VALUE, for a change. What the application's values share is written in each of them, as in the state
-   * that they become a part of: that must not be larger than its changes.
+   * The operation of a change. An object shared between the application's values is written once per value,
+   * as it will be in the state. This keeps a state from being larger than the changes that built it.
    */
   OPERATION: 1,
   /**
-   * As VALUE, for a list whose elements have bytes that depend on that element alone: what elements share is
-   * written in each of them. Views with the same content may have come by it in different ways.
+   * A slice of a state. An object shared between elements is written once per element, because views with
+   * equal content may share objects differently and must still produce equal bytes.
    */
   SLICE: 2,
-  /** Equal content has equal bytes: only cycles have references, and zeros have no sign. */
+  /** A key. Equal content gives equal bytes: only cycles use references, and -0 is written as 0. */
   KEY: 3,
 } as const;
 
 export type Role = (typeof Role)[keyof typeof Role];
 
-/** By role. */
+/** The limits for each role. */
 const LIMITS: readonly Limits[] = [COMPOSED, CHANGE, COMPOSED, KEY];
-/** NaN as a DOUBLE, whatever the machine made. */
+/** The canonical bytes of NaN. The hardware may produce other bit patterns. */
 const NAN = Uint8Array.of(0, 0, 0, 0, 0, 0, 0xf8, 0x7f);
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
 const HALF_PAIR = /\p{Surrogate}/u;
 
-/** Encodes one value at a time: if its getters encode others, another encoder does that. */
+/** Encodes one value at a time. It is not re-entrant, so a getter that encodes needs another encoder. */
 export class ValueEncoder {
   #bytes = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   #start = 0;
@@ -52,18 +52,18 @@ export class ValueEncoder {
   #depth = 0;
   #role: Role = Role.VALUE;
   #limits = COMPOSED;
-  /** Written in front of the value, where room is left for it. */
+  /** Whether to write WITH_REFERENCES into the byte reserved in front of the value. */
   #hasReferences = false;
-  /** Objects begun so far. */
+  /** The number of objects encountered so far. */
   #count = 0;
-  /** Objects that may be referred to, and their numbers; once there are many, #numbers has them. */
+  /** The objects that can be referenced, and their numbers. `#numbers` takes over when there are many. */
   readonly #objects = new Stack<object>();
   readonly #numbersOf = new Stack<number>();
   #numbers: Map<object, number> | undefined;
-  /** The property names of the objects, in the order in which they came. */
+  /** The distinct lists of property names, in order of appearance. */
   readonly #shapes = new Stack<readonly string[]>();
 
-  /** `frames`: arrays around the application's values, no part of their depth or place. See encodeValue(). */
+  /** See encodeValue(). The `frames` wrapping arrays count neither toward the depth nor in error paths. */
   encode(value: unknown, what: string, role: Role, frames: number): format.EncodedBytes {
     if (this.#bytes.length - this.#at < CHUNK_BYTES / 4) this.#renew();
     this.#start = this.#at++;
@@ -92,7 +92,7 @@ export class ValueEncoder {
     }
   }
 
-  /** A small value must not keep the memory of a large one alive. */
+  /** Starts a new chunk. This also keeps later small values from retaining an enlarged buffer. */
   #renew(): void {
     this.#bytes = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     this.#at = 0;
@@ -117,7 +117,7 @@ export class ValueEncoder {
     }
   }
 
-  /** Makes room for this many bytes and the head of a value. */
+  /** Ensures capacity for `bytes` bytes plus a tag and length. */
   #room(bytes: number): void {
     const needed = this.#at + bytes + HEAD_BYTES;
     if (needed <= this.#bytes.length) return;
@@ -129,10 +129,10 @@ export class ValueEncoder {
     this.#start = 0;
   }
 
-  /** BEFORE anything takes as much memory as this many more bytes. */
+  /** Throws if `more` bytes would exceed the size limit. Call it BEFORE allocating them. */
   #checkBytes(more: number): void {
     const { bytes, name, code } = this.#limits;
-    // One byte is kept free in front of the value.
+    // Do not count the byte reserved in front of the value.
     if (this.#at - this.#start - 1 + more <= bytes) return;
     throw new Refusal(`goes beyond ${bytes} bytes, more than a ${name} may have`, undefined, code);
   }
@@ -142,7 +142,7 @@ export class ValueEncoder {
     this.#bytes[this.#at++] = byte;
   }
 
-  /** To be called after #room(). */
+  /** Writes a variable-length count. The caller must have called #room(). */
   #counted(count: number): void {
     while (count > 0x7f) {
       this.#bytes[this.#at++] = 0x80 | (count % 0x80);
@@ -172,7 +172,7 @@ export class ValueEncoder {
     bytes[this.#at++] = value >> 24;
   }
 
-  /** To be called after #room(). */
+  /** Writes a 64-bit float. The caller must have called #room(). */
   #double(value: number): void {
     if (Number.isNaN(value)) this.#bytes.set(NAN, this.#at);
     else this.#bytes.writeDoubleLE(value, this.#at);
@@ -206,11 +206,11 @@ export class ValueEncoder {
   }
 
   #longText(value: string): void {
-    // To count its bytes, a string that was joined of others is copied first.
+    // Check the size first, because byteLength() flattens a concatenated string into a copy.
     this.#checkBytes(value.length);
     const bytes = Buffer.byteLength(value);
     const isAscii = bytes === value.length;
-    // UTF-8 cannot express half a surrogate pair.
+    // UTF-8 cannot represent a lone surrogate.
     const isBroken = !isAscii && HALF_PAIR.test(value);
     const length = isBroken ? 2 * value.length : bytes;
     this.#room(length);
@@ -259,7 +259,7 @@ export class ValueEncoder {
     }
   }
 
-  /** Forgets all objects but the first `kept`. */
+  /** Forgets all objects except the first `kept`, so that they are written in full if they recur. */
   #forgetFrom(kept: number): void {
     this.#numbers = undefined;
     this.#objects.cut(kept);
@@ -323,7 +323,7 @@ export class ValueEncoder {
 
   #array(value: readonly unknown[]): void {
     const { length } = value;
-    // Not above 0: an array around the application's values.
+    // Elements of a slice, or of an operation's wrapping arrays (depth <= 0), share no references.
     const isScoped = this.#depth <= (this.#role === Role.SLICE ? 1 : 0);
     this.#room(0);
     if (length > format.SHORT_ARRAY_MAX) {
@@ -338,7 +338,7 @@ export class ValueEncoder {
         if (one !== undefined || i in value) this.#write(one);
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
         else throw new Refusal('is one of too many missing elements');
-        // The outermost array alone may be referred to from the next element.
+        // The next element may refer only to the outermost array.
         if (isScoped) this.#forgetFrom(1);
       }
     } catch (error) {
@@ -373,7 +373,7 @@ export class ValueEncoder {
     }
   }
 
-  /** Of a view, only the bytes that it shows are written, not the rest of its buffer. */
+  /** Writes binary data. For a view, it writes only the viewed range of the underlying buffer. */
   #binary(value: ArrayBufferView | ArrayBuffer, name: (typeof format.BYTE_CLASSES)[number]): void {
     const bytes = ArrayBuffer.isView(value)
       ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength)

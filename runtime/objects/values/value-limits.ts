@@ -1,23 +1,23 @@
-/** How large an encoded value may be, and how it is refused. */
+/** Size and depth limits for encoded values, and the error that the encoder uses internally. */
 import type { TangoErrorCode } from '../../../common/tango-error.ts';
 
-/** How deep a value of the application may be nested. Deeper nesting is taken for a mistake. */
+/** The maximum nesting depth of an application value. Deeper nesting is rejected as a likely mistake. */
 export const DEPTH_MAX = 100;
-/** The size of the largest change, and of everything that a transaction has read and changed. */
+/** The maximum size of a change, and of a transaction's reads and changes together. */
 export const CHANGE_BYTES_MAX = 16 * 1024 * 1024;
-/** A key is part of each change and each read set, and every thread keeps it: anything longer is data. */
+/** The maximum key size. Keys are repeated in every change and read set, and every thread stores them. */
 export const KEY_BYTES_MAX = 64 * 1024;
 
 export interface Limits {
   readonly depth: number;
   readonly bytes: number;
-  /** What a value of that many bytes is called. */
+  /** What error messages call such a value. */
   readonly name?: string;
-  /** Of the error for one with more bytes. */
+  /** The error code for a value that is too large. */
   readonly code?: TangoErrorCode;
 }
 
-/** A state contains values of the application, and may itself be nested as deeply. */
+/** Limits for states. A state may wrap application values in up to DEPTH_MAX levels of its own. */
 export const COMPOSED: Limits = { depth: 2 * DEPTH_MAX, bytes: Number.POSITIVE_INFINITY };
 
 export const CHANGE: Limits = {
@@ -28,14 +28,14 @@ export const CHANGE: Limits = {
 };
 
 /**
- * A key that is somewhat too long is encoded, so that the error tells its length. Keys have no references:
- * one that repeats the same objects again and again might never end.
+ * Limits for keys. A moderately oversized key is encoded in full, so that the error can report its length.
+ * A hard limit is still needed: keys do not use references, so shared objects can expand exponentially.
  */
 export const KEY: Limits = { depth: DEPTH_MAX, bytes: 32 * KEY_BYTES_MAX, name: 'key' };
 
-/** Why a value cannot be written, and where in it. */
+/** The reason why a value cannot be encoded, and the path of the offending part. */
 export class Refusal {
-  /** The text that follows the place. */
+  /** The text that follows the path in the error message. */
   readonly because: string;
   readonly cause: unknown;
   readonly code: TangoErrorCode;
@@ -48,7 +48,7 @@ export class Refusal {
   }
 }
 
-/** Adds `place` to an error from below it: getters and proxies may throw whatever they like. */
+/** Prepends `place` to the path of an error. Wraps any other error, since getters and proxies can throw. */
 export function refusedAt(place: string, error: unknown): Refusal {
   const refusal = error instanceof Refusal ? error : new Refusal('cannot be read', error);
   refusal.place = place + refusal.place;

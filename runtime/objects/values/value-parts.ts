@@ -1,7 +1,7 @@
-/** The objects that a value consists of. */
+/** Finds shared objects within a value. */
 import { classOf } from './value-class.ts';
 
-/** Those that occur in the value more than once, which includes those that contain themselves. */
+/** Returns the objects that occur more than once in the value, including objects that contain themselves. */
 export function repeatedIn(value: unknown): ReadonlySet<object> {
   const seen = new Set<object>();
   const repeated = new Set<object>();
