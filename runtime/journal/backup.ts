@@ -1,4 +1,4 @@
-/** A copy of a running log, as a store of its own: all that is below the tail of one moment. */
+/** Online backup: copies a running log, up to its tail at one moment, into a new store. */
 import { randomInt } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { untilDurableOrRefused } from '../log/durable-results.ts';
@@ -25,11 +25,12 @@ interface BackupSource extends LogToCopy {
   readonly backend: { incarnationsUsed(writtenBy: number): number };
 }
 
-/** Trims may overtake a copy. After this many attempts the backup fails. */
+/** A concurrent trim can invalidate a copy. The backup fails after this many attempts. */
 const ATTEMPTS_MAX = 3;
 
 /**
- * Resolves to the position that the copy reaches, exclusive. Rejects with ERR_TRIMMED if trims overtake it.
+ * Writes a backup to `directory` and resolves to its end position (exclusive). Rejects with ERR_TRIMMED if
+ * trims invalidate every attempt.
  */
 export async function backUp(log: BackupSource, directory: string): Promise<Position> {
   const { path, lock, folder } = await takeDirectory(directory, 'backup');
@@ -51,7 +52,7 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
   }
 }
 
-/** Resolves to undefined if a trim has overtaken the copy. Only a complete copy stays in the folder. */
+/** Makes one attempt. Resolves to undefined if a trim invalidated it. An incomplete copy is removed. */
 async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Position | undefined> {
   const store = beginStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
   let isComplete = false;
@@ -82,24 +83,24 @@ function* copy(
     // A trim may have begun before the hold was visible.
     const trimMark = sequencer.trimMark();
     const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
-    // The moment of the backup, AFTER the count. A position stays trimmed, so any later trim raises the
-    // count.
+    // This tail defines the backup. Read it AFTER the count: trims are permanent, so any later trim makes
+    // the final count differ.
     const end = client.tail();
     const writer = new JournalWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
     const batches = new LogBatches(client, shape.segmentBytes);
     const write = (): void => {
       const threads = backend.incarnationsUsed(batches.writtenBy);
-      // No position above the copy was ever granted there.
+      // The window is 0 because the new store has never granted a position beyond its end.
       const head = { trimMark, threads, window: 0, hasNoTrims: true };
       client.outside(() => writer.write(batches.batch, head));
     };
-    // Once at least: a store has its end from its last batch.
+    // Write at least one batch, because a store's end position comes from its last batch.
     do {
       batches.collect(writer, end);
-      // AFTER the entries were read.
+      // Check the trim mark AFTER reading the entries.
       if (sequencer.trimMark() > writer.mark && writer.mark < end) return undefined;
       const isStuck = batches.batch.positions === 0 && writer.mark < end;
-      // Its writer has some time to finish, and then it is decided.
+      // The next position is undecided. Reading it waits briefly for its writer, then fills it.
       if (isStuck) yield* readPosition(client, writer.mark);
       else write();
       holds.hold(writer.mark);
@@ -108,7 +109,7 @@ function* copy(
       yield* pause(0);
     } while (writer.mark < end);
     if (batches.trimmedPositions !== trimmedBefore) return undefined;
-    // Only a full or failed disk lets the copy contain changes that are not durable.
+    // Wait for the source to be durable, so the backup is ahead of it only if its disk is full or failed.
     yield* untilDurableOrRefused(client, end);
     return end;
   } finally {

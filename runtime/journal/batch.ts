@@ -1,30 +1,31 @@
 /**
- * What the journal writes at once: a batch of positions that follow each other (docs/reference/format.md).
+ * Encodes and decodes batches. A batch holds consecutive log positions and is the unit that the journal
+ * writes and syncs (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
- *      | checksum of the header, seeded with the store's id and the    |
- *      |   place in the file                                           |
- *    4 | bytes, a multiple of 8                                        |
+ *      | header checksum, seeded with the store id and the file offset |
+ *    4 | size in bytes, a multiple of 8                                |
  *    8 | checksum of the records                                       |
- *   12 | first checksum of the batch before                            |
- *   16 | number of the batch (64 bit)                                  |
+ *   12 | header checksum of the previous batch                         |
+ *   16 | batch number (64 bit)                                         |
  *   24 | first position (64 bit)                                       |
  *   32 | trim mark (64 bit)                                            |
- *   40 | positions                                                     |
- *   44 | threads that were numbered so far                             |
- *   48 | segments that the file has                                    |
- *   52 | window: how many positions above may have been granted ·      |
+ *   40 | number of positions                                           |
+ *   44 | number of thread incarnations assigned so far                 |
+ *   48 | number of segments in the file                                |
+ *   52 | grant window: how many later positions may have been granted  |
  *      |   bit 30: no batch that is still needed has an EARLIER record |
  *   56 +---------------------------------------------------------------+
- *      | records: an entry as it is in memory (entry-layout.ts), or    |
- *      |   8 bytes for a run of positions that have none: how many,    |
- *      |   and what they hold instead, with the highest bit set; or    |
- *      |   for an earlier position that was trimmed: how far before    |
- *      |   the first one, and EARLIER with the highest bit             |
+ *      | records, each one of:                                         |
+ *      |   an entry in its in-memory layout (entry-layout.ts)          |
+ *      |   a run of positions without entries, 8 bytes:                |
+ *      |     count · IS_RUN + the Absent code                          |
+ *      |   the trim of one earlier position, 8 bytes:                  |
+ *      |     distance below the first position · IS_RUN + EARLIER      |
  *      +---------------------------------------------------------------+
  *
- * The header has a checksum of its own: it proves that the batches before were on the disk, even if the
- * records after it are torn.
+ * The header has its own checksum. A valid header proves that all earlier batches were durable, even if the
+ * records of this batch are torn.
  */
 
 import { crc32 } from 'node:zlib';
@@ -61,9 +62,9 @@ const THREADS = 11;
 const SEGMENTS = 12;
 const WINDOW = 13;
 export const BATCH_HEADER_BYTES = 56;
-/** Of positions without entries that follow each other. */
+/** The size of a record for a run of positions without entries. */
 export const RUN_BYTES = 8;
-/** Places that are this far apart seed a header's checksum alike. */
+/** File offsets that differ by a multiple of this value give the same header checksum seed. */
 export const PLACE_PERIOD = 2 ** 32 * LONG_BYTES;
 const CRC32_POLYNOMIAL = 0xedb8_8320;
 const HAS_NO_TRIMS = 1 << 30;
@@ -74,18 +75,18 @@ export type Absent = (typeof Absent)[keyof typeof Absent];
 export const EARLIER = 4;
 
 export interface BatchHead {
-  /** 1 for the first one of a store. */
+  /** The sequence number of the batch. A store's first batch is number 1. */
   readonly number: number;
-  /** Checksum of the batch before, 0 if there is none. */
+  /** The header checksum of the previous batch, or 0 for the first batch. */
   readonly before: number;
   readonly first: number;
   readonly trimMark: number;
   readonly threads: number;
-  /** That the file has on the disk: fewer are found if its end was cut off. */
+  /** The number of segments in the file. A reader that finds fewer knows that the file was truncated. */
   readonly segments: number;
-  /** How many positions above may have been granted before the next batch; 0: the log was closed. */
+  /** How many positions beyond this batch may be granted before the next batch. 0 marks a clean close. */
   readonly window: number;
-  /** Whether no batch so far records the trim of a single position at or above the trim mark. */
+  /** True if no batch so far records the trim of a single position at or above the trim mark. */
   readonly hasNoTrims?: boolean;
 }
 
@@ -128,7 +129,9 @@ export class BatchWriter {
     return this.#end + RUN_BYTES > this.#limit;
   }
 
-  /** Copies an entry, or returns false: there is no room. takeBack() if the copy turns out to be wrong. */
+  /**
+   * Copies an entry, or returns false if it does not fit. Call takeBack() if the source changed meanwhile.
+   */
   addEntry(from: Uint8Array, offset: number, bytes: number): boolean {
     if (this.#end + bytes > this.#limit) return false;
     this.#bytes.set(from.subarray(offset, offset + bytes), this.#end);
@@ -154,7 +157,7 @@ export class BatchWriter {
     return true;
   }
 
-  /** A position that is so far before the first one of this batch was trimmed by itself. */
+  /** Records the trim of the single position that lies `distance` below the first position of this batch. */
   addTrimmed(distance: number): boolean {
     if (this.isFull) return false;
     this.#addRun(distance, EARLIER);
@@ -162,7 +165,7 @@ export class BatchWriter {
     return true;
   }
 
-  /** The whole batch, for this place in the file of this store; valid until begin(). */
+  /** Fills in the header for store id `store` and file offset `place`. The result is valid until begin(). */
   finish(store: number, place: number, head: BatchHead): Uint8Array {
     const words = this.#words;
     const whole = this.#bytes.subarray(0, this.#end);
@@ -191,9 +194,9 @@ export class BatchWriter {
   }
 }
 
-/** Finds batches in bytes that start on 8, such as those of a whole segment. */
+/** Parses batches in an 8-byte-aligned buffer, such as a whole segment. */
 export class BatchReader {
-  /** Where in the file the bytes were first written: a moved segment keeps its checksums. */
+  /** The file offset at which the buffer's bytes were first written. A moved segment keeps its checksums. */
   place = 0;
   readonly #store: number;
   readonly #bytes: Uint8Array;
@@ -208,7 +211,8 @@ export class BatchReader {
   }
 
   /**
-   * The batch at `at` whose header was written there, and has at most `bytesMax`. Its records may be torn.
+   * Returns the batch header at `at` if its checksum is valid for that offset and the batch has at most
+   * `bytesMax` bytes. The records are not verified and may be torn.
    */
   headerAt(at: number, bytesMax = this.#bytes.length - at): FoundBatch | undefined {
     const words = this.#words;
@@ -234,8 +238,9 @@ export class BatchReader {
   }
 
   /**
-   * The place for which the header at `at` has a correct checksum, modulo PLACE_PERIOD, and the number of
-   * segments that it states. There is such a place for any bytes, so the caller has to check it.
+   * Computes the file offset, modulo PLACE_PERIOD, for which the checksum of the header at `at` is valid,
+   * and returns it with the header's segment count. Any bytes yield some offset, so the caller must
+   * validate it.
    */
   claimedOriginAt(at: number): { place: number; segments: number } | undefined {
     if (this.#claimedAt(at, Number.POSITIVE_INFINITY) === 0) return undefined;
@@ -255,11 +260,11 @@ export class BatchReader {
     return recordsChecksum(whole) === this.#words[at / WORD_BYTES + RECORDS] ? found : undefined;
   }
 
-  /** Whether a batch with a number above this one was begun anywhere from `at` on. */
+  /** Returns true if the buffer has a valid header, at or after `at`, with a batch number above `number`. */
   hasLater(at: number, number: number): boolean {
     const words = this.#words;
     const end = (this.#bytes.length - BATCH_HEADER_BYTES) / WORD_BYTES;
-    // Most of it is empty, or long written over: two loads tell.
+    // Most of the buffer is blank or stale, and two loads rule out each such offset.
     for (let base = at / WORD_BYTES; base <= end; base += 2) {
       if (words[base + NUMBER + 1] === 0 && words[base + NUMBER] >>> 0 <= number) continue;
       const from = base * WORD_BYTES;
@@ -268,21 +273,23 @@ export class BatchReader {
     return false;
   }
 
-  /** Bytes of the batch that was begun at `at` after the one given, as far as can be seen, or 0. */
+  /** Returns the apparent size of a torn batch at `at` that follows `after`, or 0 if there is none. */
   tornBytesAt(at: number, after: Pick<FoundBatch, 'number' | 'checksum'>): number {
     if (at + BATCH_HEADER_BYTES > this.#bytes.length) return 0;
-    // Either will do: what is damaged may be the header itself.
+    // Either field is enough evidence, because the header itself may be torn.
     const isNext = this.#numberAt(at) === after.number + 1;
     const follows = after.number > 0 && this.#words[at / WORD_BYTES + BEFORE] === after.checksum;
     return isNext || follows ? Math.max(this.#claimedAt(at), BATCH_HEADER_BYTES) : 0;
   }
 
-  /** Hands every record of the whole batch at `at` to `taker`, in order of positions. */
+  /** Passes each record of the verified batch at `at` to `taker`, in position order. */
   records(at: number, { first, bytes }: FoundBatch, taker: RecordTaker): void {
     this.recordsIn({ start: at, end: at + bytes, first, nextHeader: at }, taker);
   }
 
-  /** As records(), for verified bytes that may begin and end within batches. Returns the next position. */
+  /**
+   * Like records(), for a verified range that may start and end inside batches. Returns the next position.
+   */
   recordsIn({ start, end, first, nextHeader }: RecordRange, taker: RecordTaker): number {
     const words = this.#words;
     let position = first;
@@ -317,7 +324,7 @@ export class BatchReader {
     return position;
   }
 
-  /** Bytes that a batch at `at` says it has, if they are possible, or 0: a look without proof. */
+  /** Returns the unverified size field of the batch at `at` if it is plausible, and 0 otherwise. */
   #claimedAt(at: number, left = this.#bytes.length - at): number {
     if (at + BATCH_HEADER_BYTES > this.#bytes.length) return 0;
     const bytes = this.#words[at / WORD_BYTES + BYTES];
@@ -344,24 +351,24 @@ export class BatchReader {
   }
 }
 
-/** Offsets of whole records, and of the first batch header among or after them. `first` is a position. */
+/** A range of whole records, with its `first` position and the offset of the next batch header. */
 export type RecordRange = Readonly<Record<'start' | 'end' | 'first' | 'nextHeader', number>>;
 
-/** Whether `batch` was written directly after `last`. */
+/** Returns true if `batch` is the direct successor of `last`. */
 export function follows(batch: FoundBatch, last: FoundBatch): boolean {
   const isNext = batch.number === last.number + 1 && batch.before === last.checksum;
   return isNext && batch.first === last.first + last.positions;
 }
 
 export interface RecordTaker {
-  /** An entry as it was in memory: `bytes` of them from `offset` on. */
+  /** Receives an entry in its in-memory layout, as `bytes` bytes of `from` starting at `offset`. */
   entry(position: number, from: Uint8Array, offset: number, bytes: number): void;
   absent(position: number, count: number, what: Absent): void;
-  /** One that came before holds nothing any more. */
+  /** Reports that an earlier position was trimmed individually. */
   trimmed(position: number): void;
 }
 
-/** The same bytes elsewhere are no batch: a store may have copies of its own file in its entries. */
+/** The seed includes the offset, so a copy of a batch inside an entry's payload is not a valid batch. */
 function headerChecksum(batch: Uint8Array, store: number, place: number): number {
   const header = batch.subarray(WORD_BYTES, BATCH_HEADER_BYTES);
   return crc32(header, (store ^ (place / LONG_BYTES)) >>> 0) | 0;

@@ -1,6 +1,7 @@
 /**
- * A thread that waits for the disk takes the journal's step itself while the pen is free: waking the journal,
- * and being woken by it, takes as long as a sync. New segments, trims and errors are left to the journal.
+ * Lets a thread that is waiting for durability write and sync the next batch itself, if the file's write
+ * lock (JournalPen) is free. A round trip to the journal thread would take as long as the sync. Starting
+ * segments, recording trims and handling errors are left to the journal.
  */
 import { join } from 'node:path';
 import { Pen } from '../../shared-memory/journal-lock.ts';
@@ -13,7 +14,7 @@ import { JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
-/** Where the store of an open log is. */
+/** The location of an open log's store. */
 export interface StorePlace {
   readonly directory: string;
   readonly file: FileIdentity;
@@ -46,11 +47,11 @@ export class CallerStep implements OwnStep {
     if (store === undefined || !journalPen.pass(Pen.FREE, incarnation)) return;
     let next: number = Pen.DROPPED;
     try {
-      // AFTER the pen was taken: the owner closes the log, and THEN waits for the thread that has it.
+      // Check AFTER taking the lock: the owner closes the log and THEN waits for the lock's holder.
       if (!threads.closed() && sequencer.refused() === 0) this.#write(this.#stepIn(store));
       next = Pen.FREE;
     } catch (error) {
-      // The journal meets any other error by itself. After these two, the file would seem to be in order.
+      // Report these two errors, which the journal could not detect. It will run into any other itself.
       if (error instanceof StoreReplaced) next = Pen.REPLACED;
       if (isFailedSync(error)) next = Pen.SYNC_FAILED;
     } finally {
@@ -80,13 +81,13 @@ export class CallerStep implements OwnStep {
     const beforeReserve = writer.left - client.space.reserveBytes;
     if (beforeReserve >= 0 && bytes > beforeReserve) return;
     step.write();
-    // Only the journal knows which segments are free. It corrects this at its next step.
+    // This is an estimate. Only the journal knows the free segments, and its next step corrects the value.
     usage.setDiskFree(usage.diskFree() - bytes);
     step.tell();
     step.handOver();
   }
 
-  /** With a writer for the segment that the journal has begun last. */
+  /** Returns a JournalStep whose writer is positioned in the journal's current segment. */
   #stepIn({ file, shape }: StoreFile): JournalStep {
     const { journalPen } = this.#client.memory;
     const { index, count } = journalPen.segment;
@@ -100,13 +101,15 @@ export class CallerStep implements OwnStep {
     return this.#step;
   }
 
-  /** undefined: this thread cannot have the file, and leaves all steps to the journal. */
+  /**
+   * Opens the file. Returns undefined if that fails, and this thread then leaves all writes to the journal.
+   */
   #open(): StoreFile | undefined {
     try {
       this.#store = openStore(this.#folder);
       if (this.#store !== undefined && this.#isInPlace(this.#store.file)) return this.#store;
     } catch {
-      // The process may have given up its rights, or have no descriptor left.
+      // The process may have dropped its privileges or run out of file descriptors.
     }
     this.close();
     return undefined;

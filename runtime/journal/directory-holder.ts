@@ -1,4 +1,4 @@
-/** Who has locked a directory, as the lock file says. Used for messages only. */
+/** The contents of the lock file, which identify the holder of a directory. Used only for error messages. */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
@@ -11,9 +11,9 @@ export type DirectoryUse = 'open' | 'backup' | 'import';
 export interface DirectoryHolder {
   readonly pid?: number;
   readonly host?: string;
-  /** Differs between machines, and between two starts of one, where the system has a name for that. */
+  /** The boot id, or the host name on systems that have none. */
   readonly machine?: string;
-  /** Processes in two containers may agree in all fields above. */
+  /** Distinguishes processes in different containers, which may agree in all fields above. */
   readonly pidNamespace?: string | undefined;
   readonly threadId?: number;
   readonly use?: DirectoryUse;
@@ -24,7 +24,7 @@ export function thisThread(use: DirectoryUse): DirectoryHolder {
   return { ...thisProcess(), threadId, use, since: new Date().toISOString() };
 }
 
-/** Empty if the file is missing, empty, damaged, or cannot be read. */
+/** Reads a lock file. Returns an empty object if the file is missing, empty, damaged or unreadable. */
 export function readHolder(file: string): DirectoryHolder {
   try {
     return { ...(JSON.parse(readFileSync(file, 'utf8')) as DirectoryHolder) };

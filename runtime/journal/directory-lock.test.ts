@@ -44,7 +44,7 @@ directoryLock.after.each(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** A process that locks the directory as soon as it is free. */
+/** Starts a process that locks the directory as soon as it is free. */
 function start(path = directory): ChildProcess {
   const child = fork(LOCK_PROCESS, [path]);
   children.add(child);
@@ -94,7 +94,7 @@ async function isFree(path = directory): Promise<void> {
   assert.equal(readdirSync(path), [], 'nothing is left of it');
 }
 
-directoryLock('is held until it is released, by one of a process too', async () => {
+directoryLock('is held until it is released, even against the same process', async () => {
   const held = await lock();
   const text = await refusal();
   assert.match(text, /^ERR_LOCKED: .* already open in this process: holder=this thread /);
@@ -103,8 +103,8 @@ directoryLock('is held until it is released, by one of a process too', async () 
   await isFree();
 });
 
-directoryLock('goes to one of many that ask at once, and the others name that one', async () => {
-  // What a killed process has left.
+directoryLock('is granted to one of many concurrent callers, and the others name the holder', async () => {
+  // A lock file left by a killed process.
   writeFileSync(join(directory, 'lock'), JSON.stringify({ pid: 7, host: 'elsewhere' }));
   const asked = Array.from({ length: 30 }, () => lockDirectory(directory));
   const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
@@ -139,12 +139,12 @@ directoryLock('names a backup or an import that holds it', async () => {
   }
 });
 
-directoryLock('does not take a process with the same pid in another container for this one', () => {
+directoryLock('distinguishes a process with the same pid in another container', () => {
   const { message } = lockedBy({ ...thisThread('open'), pidNamespace: 'pid:[1]' }, directory);
   assert.match(message, 'open in another process: directory=');
 });
 
-directoryLock('is held by a process whose event loop stands', async () => {
+directoryLock('stays held by a process whose event loop is blocked', async () => {
   const child = await startHolder();
   tell(child, 'block');
   await said(child, 'blocked');
@@ -153,7 +153,7 @@ directoryLock('is held by a process whose event loop stands', async () => {
   await isFree();
 });
 
-directoryLock('keeps no process alive', async () => {
+directoryLock('does not keep a process alive', async () => {
   const child = await startHolder();
   const exit = once(child, 'exit');
   tell(child, 'end');
@@ -181,7 +181,7 @@ directoryLock('is free once the thread that holds it is terminated', async () =>
   }
 });
 
-directoryLock('is there for directories with long paths', async () => {
+directoryLock('works for directories with long paths', async () => {
   const path = join(directory, 'long'.repeat(30), 'path'.repeat(30));
   mkdirSync(path, { recursive: true });
   const child = await startHolder(path);
@@ -201,7 +201,7 @@ directoryLock('has one holder at a time while processes race and are killed', as
       const child = start();
       racers.push(child);
       child.on('message', () => {
-        // What a process said before it was killed.
+        // Ignore a message that a process sent before it was killed.
         if (!racers.includes(child)) return;
         if (holder !== undefined) reject(new Error(`two hold it: ${holder.pid} and ${child.pid}`));
         holder = child;
@@ -228,7 +228,7 @@ directoryLock('has one holder at a time while processes race and are killed', as
   await isFree();
 });
 
-directoryLock('is free after whatever a killed process may leave', async () => {
+directoryLock('is free despite any files that a killed process may leave', async () => {
   const id = '0123456789ab';
   const json = JSON.stringify({ pid: 7, host: 'other', machine: 'other' });
   const left: Record<string, string>[] = [
@@ -247,7 +247,7 @@ directoryLock('is free after whatever a killed process may leave', async () => {
   }
 });
 
-directoryLock('is free although a process that its holder has started lives on', async () => {
+directoryLock('is free even if a child process of its holder is still running', async () => {
   const child = await startHolder();
   const answer = once(child, 'message');
   tell(child, 'start');
@@ -260,7 +260,7 @@ directoryLock('is free although a process that its holder has started lives on',
   }
 });
 
-directoryLock('of a store is there without its file', async () => {
+directoryLock('of a store stays held after the lock file is deleted', async () => {
   writeFileSync(join(directory, 'log'), '');
   const held = await lock();
   await held.holdStore();
@@ -273,7 +273,7 @@ directoryLock('of a store is there without its file', async () => {
   await (await lock()).release();
 });
 
-directoryLock('of a store is granted while others look which process has it', async () => {
+directoryLock('of a store is granted while others check which process holds it', async () => {
   writeFileSync(join(directory, 'log'), '');
   const held = await lock();
   let isGranted = false;
@@ -287,7 +287,7 @@ directoryLock('of a store is granted while others look which process has it', as
   await held.release();
 });
 
-directoryLock('leaves alone what is in its place after the directory was replaced', async () => {
+directoryLock('does not release the lock of a directory that has replaced its own', async () => {
   const path = join(directory, 'data');
   mkdirSync(path);
   const held = await lock(path);
@@ -299,7 +299,7 @@ directoryLock('leaves alone what is in its place after the directory was replace
   await next.release();
 });
 
-directoryLock('is free after its folder was moved, and a file is in its place', async () => {
+directoryLock('can be released after its directory was moved and replaced by a file', async () => {
   const [path, moved] = [join(directory, 'data'), join(directory, 'moved')];
   mkdirSync(path);
   const held = await lock(path);
@@ -309,7 +309,7 @@ directoryLock('is free after its folder was moved, and a file is in its place', 
   await (await lock(moved)).release();
 });
 
-directoryLock('leaves alone what another program has in a folder of that name', async () => {
+directoryLock('does not delete the files of another program in a folder named lock', async () => {
   const file = join(directory, 'lock', 'package.json');
   mkdirSync(join(directory, 'lock'));
   writeFileSync(file, '{}');
@@ -317,7 +317,7 @@ directoryLock('leaves alone what another program has in a folder of that name', 
   assert.is(readFileSync(file, 'utf8'), '{}');
 });
 
-directoryLock('says what is wrong with a directory', async () => {
+directoryLock('reports why a directory is unusable', async () => {
   const file = join(directory, 'file');
   writeFileSync(file, '');
   const missing = join(directory, 'missing');
@@ -327,13 +327,13 @@ directoryLock('says what is wrong with a directory', async () => {
   assert.ok(statSync(file).isFile());
 });
 
-directoryLock('says that it may not write in a directory', async () => {
+directoryLock('reports a directory that is not writable', async () => {
   if (process.platform === 'win32') return;
   const path = join(directory, 'closed');
   chmodSync(directory, 0o755);
   mkdirSync(path, { mode: 0o555 });
   const isRoot = process.geteuid?.() === 0;
-  // Root may write everywhere.
+  // Drop root privileges, because root can write anywhere.
   if (isRoot) process.seteuid?.(65534);
   const text = await refusal(path).finally(() => {
     if (isRoot) process.seteuid?.(0);

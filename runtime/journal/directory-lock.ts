@@ -1,11 +1,11 @@
 /**
- * One process at a time for a directory, by locks of the operating system on two files:
+ * Gives one process exclusive use of a directory, through operating system locks on two files:
  *
- *     lock   locked while the directory is in use, by the process that is named in it
- *     log    locked as well once there is a store: `lock` may be deleted meanwhile
+ *     lock   locked while the directory is in use; its contents identify the holder
+ *     log    also locked once a store exists, in case `lock` is deleted
  *
- * Earlier versions have a folder called `lock`: the file keeps them out, and a folder that one of them holds
- * is respected (folder-lock.ts).
+ * Earlier versions use a folder named `lock`. The file prevents them from creating that folder, and a
+ * folder that such a version holds is respected (folder-lock.ts).
  */
 import { ftruncateSync, realpathSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
@@ -21,15 +21,16 @@ import { dropLock, isLocked, tryLock, unlock } from './system-lock.ts';
 
 const LOCK_NAME = 'lock';
 const TRIES_MAX = 10;
-/** A reader that looks whether the store is open locks it for a few microseconds. */
+/** Attempts to lock the store. A reader that checks whether it is open locks it for a few microseconds. */
 const READER_LOOKS_MAX = 1000;
-/** How often a locked file is read, a millisecond apart, until its new holder has written its name. */
+/** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */
 const NAME_READS_MAX = 500;
 
 /**
- * Rejects with ERR_LOCKED, whose message names the holder (directory-holder.ts); ERR_UNSUPPORTED
- * where there are no locks. Waits only for a holder of an earlier version that does not answer: it is dead
- * once it has been quiet for `quietMs`. A lock keeps no process alive, and ends with the thread that has it.
+ * Locks a directory. The lock does not keep the process alive, and is released when its thread exits.
+ *
+ * Rejects with ERR_LOCKED, naming the holder, or with ERR_UNSUPPORTED if file locks are unavailable. It
+ * waits only for an unresponsive holder of an earlier version, which counts as dead after `quietMs`.
  */
 export function lockDirectory(
   directory: string,
@@ -39,7 +40,7 @@ export function lockDirectory(
   return retried(directory, () => take(realpathSync(directory), use, quietMs));
 }
 
-/** The process that has the store open, if any. Changes nothing there. ERR_INVALID_ARGUMENT: unreadable. */
+/** Finds the process that has the store open, if any. Rejects with ERR_INVALID_ARGUMENT if unreadable. */
 export function holderOf(directory: string, quietMs = QUIET_MS) {
   const lock = join(directory, LOCK_NAME);
   return retried(directory, async () => {
@@ -48,7 +49,7 @@ export function holderOf(directory: string, quietMs = QUIET_MS) {
   });
 }
 
-/** Another process may release the lock at the same moment, and its files are gone then. */
+/** Retries after system errors, because another process may be releasing the lock and deleting its files. */
 async function retried<T>(directory: string, look: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
@@ -65,7 +66,7 @@ async function retried<T>(directory: string, look: () => Promise<T>): Promise<T>
 }
 
 export class DirectoryLock {
-  /** Absolute, without links: those may lead elsewhere later. */
+  /** The real path of the directory. Symbolic links are resolved because they may change later. */
   readonly directory: string;
   readonly #files: FileHandle[];
 
@@ -74,7 +75,7 @@ export class DirectoryLock {
     this.#files = [file];
   }
 
-  /** Locks the store's file as well, and resolves to its identity. Both survive a renaming of the file. */
+  /** Also locks the store's file and resolves to its identity. The lock and the identity survive a rename. */
   async holdStore(name = STORE_NAME): Promise<FileIdentity> {
     const file = await open(join(this.directory, name), 'r+');
     this.#files.push(file);
@@ -86,18 +87,18 @@ export class DirectoryLock {
     return { dev, ino };
   }
 
-  /** Other processes may lock the directory once it settles. Never rejects. */
+  /** Releases the lock. Other processes can take it once the promise resolves. Never rejects. */
   async release(): Promise<void> {
     const files = this.#files.splice(0);
     if (files.length === 0) return;
     const path = join(this.directory, LOCK_NAME);
     try {
-      // BEFORE it is unlocked: it may be another's file after that.
+      // Delete the file BEFORE unlocking it. Afterwards it may belong to another holder.
       if (leadsTo(path, await files[0].stat({ bigint: true }))) await unlink(path);
     } catch {
-      // The next process uses it again.
+      // A leftover lock file is harmless: the next holder reuses it.
     }
-    // All in one tick, and the store first: the next holder of the directory must not find it locked.
+    // Unlock in one tick, the store first, so that the next holder does not find the store locked.
     await Promise.allSettled(files.reverse().map(unlock));
   }
 }
@@ -118,9 +119,9 @@ async function take(directory: string, use: DirectoryUse, quietMs: number): Prom
       await millisecond();
     }
     isOwn = true;
-    // Its last holder may have removed the file after it was opened here.
+    // The previous holder may have deleted the file after this thread opened it.
     if (!leadsTo(path, await file.stat({ bigint: true }))) throw new Error('it was just released');
-    // The holder's lock file was deleted, or the holder is releasing the directory right now.
+    // If the store is locked, its holder's lock file was deleted, or the holder is releasing it right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedBy({}, directory);
     ftruncateSync(file.fd);
     writeHolder(file, use);
@@ -132,7 +133,7 @@ async function take(directory: string, use: DirectoryUse, quietMs: number): Prom
   }
 }
 
-/** The name only improves the messages of other processes, so a full disk does not refuse the lock. */
+/** Identifies the holder in the lock file. This only improves error messages, so a full disk is ignored. */
 function writeHolder(file: FileHandle, use: DirectoryUse): void {
   try {
     writeFileSync(file.fd, JSON.stringify(thisThread(use)));
@@ -142,8 +143,8 @@ function writeHolder(file: FileHandle, use: DirectoryUse): void {
 }
 
 /**
- * Clears the name that a killed holder has left BEFORE it locks the file: others would take that name for
- * the new holder's. A shared lock proves that the file has no holder meanwhile.
+ * Clears the contents left by a killed holder and THEN takes the exclusive lock, so that other processes
+ * never attribute the lock to the old holder. A shared lock proves that nobody holds the file meanwhile.
  */
 function tryLockCleared(file: FileHandle): boolean {
   if (!tryLock(file, false)) return false;

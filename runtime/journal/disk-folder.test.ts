@@ -26,7 +26,7 @@ function contents(name: string): string {
   return fs.readFileSync(join(path, name), 'latin1');
 }
 
-/** The real calls but for those given; `calls` lists the names of all that were made. */
+/** Returns the real system calls with some replaced. `calls` records the name of every call made. */
 function withCalls(changed: Partial<SystemCalls>): { system: SystemCalls; calls: string[] } {
   const calls: string[] = [];
   const system = new Proxy({ ...fs, ...changed } as SystemCalls, {
@@ -69,14 +69,14 @@ disk('reads fewer bytes only at the end of the file', () => {
   file.close();
 });
 
-disk('leaves zeros between the end of the file and what is written behind it', () => {
+disk('fills the gap with zeros when writing past the end of the file', () => {
   const file = new DiskFolder(path).create('log');
   writeWhole(file, bytes('a'), 3);
   assert.is(contents('log'), '\0\0\0a');
   file.close();
 });
 
-disk('does not depend on where others read and write with the same descriptor', () => {
+disk('ignores the file position of a shared descriptor', () => {
   const { system } = withCalls({
     openSync: (...args) => {
       const descriptor = fs.openSync(...args);
@@ -91,7 +91,7 @@ disk('does not depend on where others read and write with the same descriptor', 
   file.close();
 });
 
-disk('refuses a place that is none, which Node would take for the current one', () => {
+disk('rejects an invalid offset, which Node would treat as the current position', () => {
   const file = new DiskFolder(path).create('log');
   for (const at of [-1, 0.5, Number.NaN, 2 ** 53]) {
     assert.throws(() => file.write(bytes('a'), at), /a place in a file/);
@@ -101,7 +101,7 @@ disk('refuses a place that is none, which Node would take for the current one', 
   file.close();
 });
 
-disk('goes on after short reads, short writes and signals', () => {
+disk('continues after short reads, short writes and EINTR', () => {
   let interrupted = 0;
   const { system } = withCalls({
     readSync: ((descriptor: number, into: Uint8Array, from: number, length: number, at: number) => {
@@ -121,7 +121,7 @@ disk('goes on after short reads, short writes and signals', () => {
   file.close();
 });
 
-disk('knows no file that is missing, and passes on any other error', () => {
+disk('tolerates a missing file in open and remove, and throws any other error', () => {
   const folder = new DiskFolder(path);
   assert.is(folder.open('log'), undefined);
   folder.remove('log');
@@ -138,7 +138,7 @@ disk('knows no file that is missing, and passes on any other error', () => {
   }
 });
 
-disk('creates a file in the place of another, which stays as it was for its readers', () => {
+disk('replaces a file without affecting its open descriptors', () => {
   const folder = new DiskFolder(path);
   const old = folder.create('log');
   writeWhole(old, bytes('old'), 0);
@@ -163,7 +163,7 @@ disk('renames over another file, and removes', () => {
   assert.equal(fs.readdirSync(path), []);
 });
 
-disk('syncs the data of files, and the folder for names', () => {
+disk('syncs files with fdatasync and the folder with fsync', () => {
   const { system, calls } = withCalls({});
   const folder = new DiskFolder(path, system, 'linux');
   const file = folder.create('log');
@@ -178,7 +178,7 @@ disk('syncs the data of files, and the folder for names', () => {
   file.close();
 });
 
-disk('takes it that a file system cannot sync folders, and no other failure', () => {
+disk('ignores EINVAL when syncing a folder, but no other error', () => {
   for (const code of ['EINVAL', 'EIO']) {
     const { system, calls } = withCalls({
       fsyncSync: () => {
@@ -198,7 +198,7 @@ disk('closes a descriptor once, and does not use it afterwards', () => {
   file.close();
   file.close();
   assert.is(calls.filter((name) => name === 'closeSync').length, 1);
-  // Has the number that the closed file had.
+  // This file gets the descriptor number of the closed file.
   const other = fs.openSync(join(path, 'other'), 'w');
   assert.throws(() => file.write(bytes('a'), 0));
   assert.throws(() => file.sync());
@@ -206,7 +206,7 @@ disk('closes a descriptor once, and does not use it afterwards', () => {
   assert.is(contents('other'), '');
 });
 
-disk('makes a folder with those above it, and says which is the first', () => {
+disk('creates a folder with its parents, and returns the outermost one created', () => {
   const outermost = join(path, 'a');
   const inner = join(outermost, 'b', 'c');
   assert.is(makeFolder(inner), outermost);
@@ -214,7 +214,7 @@ disk('makes a folder with those above it, and says which is the first', () => {
   assert.is(makeFolder(inner), undefined);
 });
 
-disk('refuses to make a folder where there can be none', () => {
+disk('throws if a folder cannot be created', () => {
   fs.writeFileSync(join(path, 'file'), '');
   const places = [join(path, 'file'), join(path, 'file', 'a')];
   if (process.platform === 'linux') places.push('/proc/a', '/proc/a/b');

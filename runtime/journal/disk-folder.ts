@@ -1,11 +1,14 @@
-/** A journal's files. Threads share descriptors: each call says where it reads or writes, and closes once. */
+/**
+ * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so
+ * every read and write has an explicit offset, and a descriptor is closed only once.
+ */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
 
-/** Tells a file from any other that is there at the same time. */
+/** The device and inode numbers, which identify a file among those that currently exist. */
 export interface FileIdentity {
   readonly dev: bigint;
   readonly ino: bigint;
@@ -14,7 +17,7 @@ export interface FileIdentity {
 type Call = 'close' | 'fdatasync' | 'fstat' | 'fsync' | 'open' | 'read' | 'rename' | 'unlink';
 export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>;
 
-/** Node refuses to read or write 2 GiB at once. */
+/** Node rejects reads and writes of 2 GiB or more. */
 const CALL_BYTES_MAX = 2 ** 30;
 const CHECKS_PER_STAT = 64;
 
@@ -23,20 +26,22 @@ export class DiskFolder implements JournalFolder {
   readonly #system: SystemCalls;
   readonly #platform: typeof process.platform;
 
-  /** `path` is that of a folder that exists. */
+  /** @param path An existing directory. */
   constructor(path: string, system: SystemCalls = fs, platform = process.platform) {
     this.#path = path;
     this.#system = system;
     this.#platform = platform;
   }
 
-  /** With 'r', for a file that this process may not be allowed to write, every write fails. */
+  /**
+   * Opens a file, or returns undefined if it is missing. Use 'r' if the process may lack write permission.
+   */
   open(name: string, flags: 'r' | 'r+' = 'r+'): JournalFile | undefined {
     return unlessMissing(() => this.#open(name, flags));
   }
 
   create(name: string): JournalFile {
-    // Not the old file cut to nothing: that would follow a link, and change a file that another has open.
+    // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
     return this.#open(name, 'wx+');
   }
@@ -50,13 +55,13 @@ export class DiskFolder implements JournalFolder {
   }
 
   sync(): void {
-    // Windows opens no folder as a file, and keeps names in a journal of its own.
+    // Windows cannot open a directory for syncing, and its file system journals directory changes itself.
     if (this.#platform === 'win32') return;
     const folder = this.#system.openSync(this.#path, 'r');
     try {
       this.#system.fsyncSync(folder);
     } catch (error) {
-      // What a file system answers that has no such call for folders.
+      // EINVAL means that the file system does not support syncing directories.
       if (codeOf(error) !== 'EINVAL') throw error;
     } finally {
       this.#system.closeSync(folder);
@@ -73,12 +78,12 @@ export class DiskFolder implements JournalFolder {
 }
 
 class DiskFile implements JournalFile {
-  /** -1 once it is closed: the system may have given the number to another file. */
+  /** Set to -1 on close, because the system may reuse the number for another file. */
   #descriptor: number;
   #link: string | undefined;
   readonly #system: SystemCalls;
   readonly #directory: string | undefined;
-  /** RLIMIT_FSIZE when it was last read. */
+  /** The cached value of RLIMIT_FSIZE. */
   #sizeLimit = 0;
 
   constructor(descriptor: number, system: SystemCalls, directory?: string) {
@@ -110,7 +115,7 @@ class DiskFile implements JournalFile {
     assertPlace(at);
     const length = Math.min(bytes.length, CALL_BYTES_MAX);
     const count = this.#system.writeSync(this.#descriptor, bytes, 0, length, at);
-    assert(count > 0 || length === 0, 'a write that does not fail takes something');
+    assert(count > 0 || length === 0, 'a successful write must write at least one byte');
     return count;
   }
 
@@ -123,9 +128,9 @@ class DiskFile implements JournalFile {
     this.#system.ftruncateSync(this.#descriptor, size);
   }
 
-  /** Makes no stat of the file: see placeCheck(). */
+  /** Takes the size as an argument to avoid a stat call, which slows the next sync (see placeCheck()). */
   growthMax(size: number): number {
-    // A limit may be raised while the process runs.
+    // Read a finite limit again, because it can be raised while the process runs.
     if (Number.isFinite(this.#sizeLimit)) this.#sizeLimit = fileSizeLimit();
     const available = this.#directory === undefined ? Infinity : availableBytes(this.#directory);
     return Math.max(0, Math.min(available, this.#sizeLimit - size));
@@ -154,26 +159,26 @@ class DiskFile implements JournalFile {
       try {
         return this.#system.readSync(this.#descriptor, bytes, from, length, at);
       } catch (error) {
-        // Node itself repeats any other call that a signal interrupts.
+        // Node retries EINTR for the other calls, but not for reads.
         if (codeOf(error) !== 'EINTR') throw error;
       }
     }
   }
 }
 
-/** A file that another thread has opened. `descriptor` returns -1 once that thread is about to close it. */
+/** Reads a file that another thread opened. `descriptor` returns -1 once that thread is about to close it. */
 export function sharedDiskFile(descriptor: () => number): ReadableFile {
   const file = new DiskFile(descriptor(), fs);
   const checked = (call: () => number): number => {
     let cause: unknown;
     try {
       const result = descriptor() < 0 ? 0 : call();
-      // AFTER the call: the system may have given the number of a closed descriptor to another file.
+      // Check again AFTER the call: a closed descriptor's number may have been reused for another file.
       if (descriptor() >= 0) return result;
     } catch (error) {
       cause = error;
     }
-    // The system closes the descriptor if its thread is terminated.
+    // EBADF occurs if the owning thread was terminated, which closes its descriptors.
     if (descriptor() < 0 || codeOf(cause) === 'EBADF')
       throw new TangoError('ERR_CLOSED', 'the log is closed');
     throw new TangoError(
@@ -188,7 +193,7 @@ export function sharedDiskFile(descriptor: () => number): ReadableFile {
   };
 }
 
-/** The free bytes of the directory's file system; Infinity: unknown. */
+/** Returns the free bytes of the directory's file system, or Infinity if unknown. */
 function availableBytes(directory: string): number {
   try {
     const { blocks, bavail, bsize } = fs.statfsSync(directory);
@@ -199,7 +204,7 @@ function availableBytes(directory: string): number {
   }
 }
 
-/** The largest file that this process may write (`ulimit -f`); Infinity: no limit, or not Linux. */
+/** Returns the process's file size limit (`ulimit -f`), or Infinity if there is none or this is not Linux. */
 function fileSizeLimit(): number {
   try {
     const limits = fs.readFileSync('/proc/self/limits', 'latin1');
@@ -209,12 +214,12 @@ function fileSizeLimit(): number {
   }
 }
 
-/** Node takes any other number for "where the last call on this descriptor ended". */
+/** Validates a file offset. Node would treat an invalid one as "the current file position". */
 function assertPlace(at: number): void {
   assert(Number.isSafeInteger(at) && at >= 0, 'a place in a file is a safe integer, not negative');
 }
 
-/** When the file was last written. It is opened, because NFS may otherwise answer from its cache. */
+/** Returns a file's modification time. It opens the file first, because NFS may otherwise use its cache. */
 export function writtenMs(path: string): number {
   const file = fs.openSync(path, 'r');
   try {
@@ -224,7 +229,10 @@ export function writtenMs(path: string): number {
   }
 }
 
-/** Returns the outermost that was made. Node's own call never returns where none can be, as in `/proc`. */
+/**
+ * Creates a directory and its parents, and returns the outermost one created. Node's recursive mkdir is not
+ * used because it hangs where directories cannot be created, as in `/proc`.
+ */
 export function makeFolder(path: string): string | undefined {
   const isThere = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
   if (isThere()) return undefined;
@@ -233,19 +241,20 @@ export function makeFolder(path: string): string | undefined {
   try {
     fs.mkdirSync(path);
   } catch (error) {
-    // Another process may have been faster.
+    // Another process may have created it concurrently.
     if (isThere()) return outermost;
     throw error;
   }
   return outermost ?? path;
 }
 
-/** Whether the next process would open this very file. */
+/** Returns true if the store's path still refers to this open file. */
 export type PlaceCheck = (file: JournalFile) => boolean;
 
 /**
- * After a stat, Linux gives the next write a new timestamp, and its sync takes half as long again. So most
- * checks ask for the name of the open file, which tells of a removal or a renaming, but not of a new mount.
+ * Creates a PlaceCheck. After a stat, Linux updates the timestamp on the next write, which makes its sync
+ * 50% slower. So most checks read the path of the open descriptor instead. That detects a removal or
+ * rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
  */
 export function placeCheck(path: string, identity: FileIdentity): PlaceCheck {
   let checked: JournalFile | undefined;
@@ -261,7 +270,7 @@ export function placeCheck(path: string, identity: FileIdentity): PlaceCheck {
   };
 }
 
-/** Whether the path still leads to that file, and not to none, or to one in its place. */
+/** Returns true if `path` exists and refers to the file with this identity. */
 export function leadsTo(path: string, { dev, ino }: FileIdentity): boolean {
   const there = unlessMissing(() => fs.statSync(path, { bigint: true }));
   return there?.ino === ino && there.dev === dev;
@@ -271,7 +280,7 @@ export function unlessMissing<T>(call: () => T): T | undefined {
   try {
     return call();
   } catch (error) {
-    // A file may be in the place of a folder above.
+    // ENOTDIR means that a parent directory was replaced by a file.
     if (['ENOENT', 'ENOTDIR'].includes(codeOf(error) ?? '')) return undefined;
     throw error;
   }

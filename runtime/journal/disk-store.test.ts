@@ -39,7 +39,7 @@ keptStore.before.each(() => {
 
 keptStore.after.each(() => rmSync(directory, { recursive: true }));
 
-/** The memory of a log whose process ends before it has written anything. */
+/** Opens the store and closes it without running a journal, as after a crash. Returns the log's memory. */
 async function fill(options: OpenOptions): Promise<LogMemory> {
   const store = await KeptStore.open(directory);
   const units = { storageUnits: 1, replicas: 1, spareUnits: 0 };
@@ -58,7 +58,7 @@ for (const [name, options] of Object.entries<OpenOptions>({
   'as it is': {},
   'with larger entries, in less memory': { logBytes: MIB, entryBytesMax: 8192 },
 })) {
-  keptStore(`no position is given again after a crash: ${name}`, async () => {
+  keptStore(`no position is granted again after a crash: ${name}`, async () => {
     const { sequencer } = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     assert.is(sequencer.tail(), 0, 'a new log begins at the beginning');
     assert.ok(sequencer.grantLimit() > 0);
@@ -86,7 +86,7 @@ keptStore('opens if the disk is too full for the name in its lock file', async (
 });
 
 keptStore(
-  'a journal may have died between its last batch and the positions that it allows',
+  'a new journal extends the grant limit if its predecessor died right after a batch',
   async () => {
     const memory = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     const limit = memory.sequencer.grantLimit();
@@ -103,7 +103,7 @@ keptStore(
   },
 );
 
-keptStore('a thread may be within a grant while the log is closed', async () => {
+keptStore('a position granted while the log is closing is not granted again', async () => {
   for (const isWithin of [false, true]) {
     const memory = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     const journal = startJournal(memory);
@@ -125,7 +125,7 @@ function startJournal(memory: LogMemory): HostedActors {
   return journal;
 }
 
-inLongRun(keptStore)('sizes that are given go with those of the store', async () => {
+inLongRun(keptStore)('explicit sizes are merged with the sizes recorded in the store', async () => {
   const units = { storageUnits: 3, replicas: 3, spareUnits: 0 };
   for (const options of [{ ...units, logBytes: MIB, entryBytesMax: 4096 }, { replicas: 3 }]) {
     const tango = await open({ directory, ...options });
@@ -134,7 +134,7 @@ inLongRun(keptStore)('sizes that are given go with those of the store', async ()
   }
 });
 
-inLongRun(keptStore)('a store that was opened with more units has them from then on', async () => {
+inLongRun(keptStore)('a store remembers a larger number of storage units', async () => {
   await fill({ logBytes: MIB, entryBytesMax: 4096 });
   for (const options of [{ storageUnits: 3 }, {}]) {
     const tango = await open({ directory, ...options });
@@ -143,7 +143,7 @@ inLongRun(keptStore)('a store that was opened with more units has them from then
   }
 });
 
-keptStore('a store that is not opened in the end is closed', async () => {
+keptStore('a failed open leaves no file open', async () => {
   await fill({ logBytes: MIB, entryBytesMax: 4096 });
   const before = openFiles();
   const store = await KeptStore.open(directory);
@@ -155,7 +155,7 @@ keptStore('a store that is not opened in the end is closed', async () => {
   assert.equal(openFiles(), before);
 });
 
-/** Those in the directory. */
+/** Returns the paths of this process's open files in the test directory. */
 function openFiles(): string[] {
   const files = readdirSync('/proc/self/fd').map((file) => `/proc/self/fd/${file}`);
   const paths = files.map((file) => (existsSync(file) ? readlinkSync(file) : ''));

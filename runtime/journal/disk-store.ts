@@ -1,10 +1,11 @@
 /**
- * The owner's side of a log on disk. Opening has two phases, so that a refused open changes nothing:
+ * Opens and closes an on-disk store for the log's owner. Opening has two phases, so that a rejected open()
+ * leaves the store unchanged:
  *
  *   fill()     finds the end of the store. A new or larger store is prepared under a temporary name
- *   commit()   once nothing can refuse the open any more: the first write to the store
+ *   commit()   makes the first write to the store, once no check can reject the open() any more
  *
- * In between the owner holds the file's write lock (JournalPen), which keeps the journal away from the file.
+ * In between, the owner holds the file's write lock (JournalPen), so the journal does not touch the file.
  */
 
 import { randomInt } from 'node:crypto';
@@ -49,14 +50,15 @@ import {
 import { openWindow } from './window.ts';
 
 /**
- * A store that was used with some limit can exceed it: by this share, and by as much again up to these bytes.
+ * A store can exceed the limit that it was written with: by EXCESS_SHARE of the limit, plus the limit
+ * itself up to EXCESS_BYTES.
  */
 const [EXCESS_SHARE, EXCESS_BYTES] = [1 / 2, 16 * 2 ** 20];
 
 export interface Recovered {
-  /** Positions that are here again. */
+  /** The number of log positions recovered. */
   readonly positions: number;
-  /** Of a change that was being written when the process ended, and was never acknowledged. */
+  /** The size of a torn final batch that was discarded. It was never acknowledged as durable. */
   readonly cutBytes: number;
   readonly ms: number;
 }
@@ -64,7 +66,7 @@ export interface Recovered {
 export class KeptStore {
   readonly #directory: StoreDirectory;
   #store: StoreFile | undefined;
-  /** What #store holds; known after fill(). */
+  /** The contents of #store, known after fill(). */
   #contents: JournalContents | undefined;
   /** Whether #store still has the temporary name. */
   #isUnnamed = false;
@@ -77,13 +79,14 @@ export class KeptStore {
     this.#store = openStore(directory.folder);
   }
 
-  /** Makes the directory if need be. Rejects if the log may have moved, unless the caller `moves` it now. */
+  /** Creates and locks the directory. Rejects a store that may have migrated, unless `moves` is set. */
   static async open(
     directory: string,
     options: OpenOptions = {},
     moves = false,
   ): Promise<KeptStore> {
-    // Nothing is created for wrong options. Those of a store are checked together with its sizes.
+    // Validate before creating anything. For an existing store, options are validated later, with its
+    // sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
     checkSignal(options.signal);
     const taken = await takeDirectory(directory, 'open');
@@ -97,9 +100,9 @@ export class KeptStore {
   }
 
   /**
-   * Sizes that are not given are those with which the store was made, or last grew. ERR_INVALID_ARGUMENT for
-   * those that its entries would not fit. The directory is absolute: the process may go elsewhere before a
-   * journal starts.
+   * Merges the options with the sizes recorded in the store. Throws ERR_INVALID_ARGUMENT for sizes that are
+   * incompatible with its entries. The directory is made absolute, because the process may call chdir()
+   * before a journal starts.
    */
   optionsFor(options: OpenOptions): OpenOptions {
     const directory = this.#directory.path;
@@ -113,7 +116,7 @@ export class KeptStore {
       const range = `at least ${entryBytesMax}, as the store was made`;
       throw invalid('entryBytesMax', options.entryBytesMax, range);
     }
-    // Another number of replicas leaves the number of chains, and so the log's capacity, as it is.
+    // Changing `replicas` keeps the number of chains, and therefore the log's capacity.
     const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
     const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
     const made = { logBytes: limitOf(shape), storageUnits, replicas, backpointers, entryBytesMax };
@@ -121,7 +124,7 @@ export class KeptStore {
     return { ...made, ...Object.fromEntries(given), directory };
   }
 
-  /** Does not change the store. */
+  /** Reads the store and initializes the log's memory from it. Does not modify the store. */
   async fill(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const startedMs = performance.now();
     try {
@@ -142,11 +145,11 @@ export class KeptStore {
     }
   }
 
-  /** Makes the store ready for appends. Only a failure of the disk makes it throw. */
+  /** Makes the store ready for appends. Throws only if the disk fails. */
   commit(memory: LogMemory): void {
     const { folder, path } = this.#directory;
     const [store, contents] = [this.#store, this.#contents];
-    assert(store !== undefined && contents !== undefined, 'the log was filled');
+    assert(store !== undefined && contents !== undefined, 'fill() must be called before commit()');
     try {
       if (!this.#isUnnamed) removeUnnamed(folder);
       beginAppends(store, contents, memory);
@@ -162,7 +165,7 @@ export class KeptStore {
     const { client } = link;
     this.commit(client.memory);
     client.memory.journalPen.pass(client.incarnation, Pen.JOURNAL);
-    // The journal must have opened the file before open() resolves: the process may drop its rights then.
+    // The journal must open the file before open() resolves, since the process may then drop privileges.
     let hasAnswered = false;
     const answered = (): void => {
       hasAnswered = true;
@@ -178,7 +181,7 @@ export class KeptStore {
       this.#store?.file.close();
       if (this.#isUnnamed) removeUnnamed(this.#directory.folder);
     } catch {
-      // The reason for the refusal is the error to report. The next open removes the file.
+      // Ignore this so that the error of the failed open() is reported. The next open() removes the file.
     }
     await this.#directory.lock.release();
   }
@@ -189,7 +192,7 @@ export class KeptStore {
     return this.#store;
   }
 
-  /** Copies the store into a new file if the log is larger than the one that it was made for. */
+  /** Copies the store into a new file if the requested sizes exceed the recorded ones. */
   #grow({ file, shape }: StoreFile, options: LogOptions): void {
     const sizes = grownSizes(shape, options);
     if (sizes === undefined) return;
@@ -204,21 +207,19 @@ export class KeptStore {
   }
 }
 
-/**
- * Throws ERR_INVALID_ARGUMENT if a limit below the remembered one is far too small for the store's contents.
- */
+/** Throws ERR_INVALID_ARGUMENT if the limit was lowered to far less than the store contains. */
 function checkFits(recordBytes: readonly number[], shape: StoreShape, options: LogOptions): void {
   const limit = (options.logBytes * options.storageUnits) / options.replicas;
   if (limit >= (limitOf(shape) * shape.storageUnits) / shape.replicas) return;
   const bytes = recordBytes.reduce((sum, one) => sum + one, 0);
-  // The first segment may be trimmed almost to its end.
+  // Do not count the first segment, which may be almost entirely trimmed.
   const allowed = limit * (1 + EXCESS_SHARE) + Math.min(limit, EXCESS_BYTES);
   if (bytes - (recordBytes.length > 1 ? recordBytes[0] : 0) <= allowed) return;
   const text = `what the store holds does not fit into the log: bytes=${bytes}, logBytes=${options.logBytes}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, raise logBytes`);
 }
 
-/** Makes the log continue the store, whose file must stay open. Writes nothing to it. See openWindow(). */
+/** Initializes the log to continue the store, without writing to it. The file must stay open. */
 export function fillFrom(
   store: StoreFile,
   memory: LogMemory,
@@ -226,12 +227,12 @@ export function fillFrom(
 ): JournalContents {
   openWindow(memory, store, contents, contents.window);
   const tail = memory.sequencer.tail();
-  // BEFORE other threads have the memory: marks the log as one on disk, and grants no position yet.
+  // Mark the log as on-disk, with no grantable positions, BEFORE other threads can access the memory.
   if (memory.sizes.isKept) memory.sequencer.grantBelow(tail);
   return contents;
 }
 
-/** AFTER fillFrom(): syncs what was read, upgrades the format, and lets the sequencer grant positions. */
+/** Syncs the recovered state, upgrades the format, and enables grants. Call it AFTER fillFrom(). */
 export function beginAppends(
   { file, shape }: StoreFile,
   contents: JournalContents,
@@ -240,13 +241,16 @@ export function beginAppends(
   const first = firstWindow(memory);
   settle(file, shape, contents.end);
   writeOpened(file, shape, contents, first);
-  // AFTER that batch, which every format reads and a full disk may refuse. BEFORE any entry is appended.
+  // Upgrade AFTER that batch, which any version can read and a full disk may reject, and BEFORE any append.
   upgradeFormat(file);
   memory.journalFigures[Figure.FILE_BYTES] = file.size();
   memory.sequencer.grantBelow(memory.sequencer.tail() + first);
 }
 
-/** BEFORE a thread gets a position: those that were granted before are junk now (protocol.md#durable). */
+/**
+ * Writes the opening batch, which records every position that the previous run may have granted as junk.
+ * Must be durable BEFORE any new position is granted (protocol.md#durable).
+ */
 function writeOpened(
   file: JournalFile,
   shape: StoreShape,

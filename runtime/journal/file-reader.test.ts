@@ -1,4 +1,4 @@
-/** Reads below the window, on a simulated log without faults: the cases that random seeds do not reach. */
+/** Tests reads below the window mark on a simulated log, for cases that random seeds do not reach. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NO_FAULTS } from '../../actors/testing/simulation/faults.ts';
@@ -50,7 +50,7 @@ class Bench {
     }
   }
 
-  /** The text of the entry, or the kind of the position. */
+  /** Returns the entry's text, or the kind of the position if it has no entry. */
   read(position: Position): string | undefined {
     const entry = readComplete(this.log.clients[READER], position);
     return entry?.kind === 'data' ? Buffer.from(entry.payload).toString() : entry?.kind;
@@ -65,7 +65,7 @@ class Bench {
     this.disk.flip(STORE_NAME, Buffer.from(this.disk.contents(STORE_NAME)).indexOf(text), 0);
   }
 
-  /** The next process, after this one has ended without closing the log. */
+  /** Reopens the log as after a process exit without close(). */
   restarted(): Bench {
     return new Bench(this.disk.restarted());
   }

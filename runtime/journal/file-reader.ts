@@ -1,12 +1,12 @@
 /**
  * Reads positions below the window mark from the store's file (protocol.md#window). Each thread has its own
- * reader, and they share no index:
+ * reader with its own index:
  *
- *   position ──▶ segment, by the first header of each ──▶ page (segment-index.ts) ──▶ entry
+ *   position ──▶ segment, by its first batch header ──▶ page (segment-index.ts) ──▶ entry
  *
- * The journal reuses and moves segments without telling readers. So every read is verified by a checksum, and
- * after a mismatch the reader lists the segments again. A position that is still missing is trimmed, or
- * damaged.
+ * The journal reuses and moves segments without notifying readers. Every read is therefore verified by a
+ * checksum, and after a mismatch the reader lists the segments again. A position that is still missing is
+ * either trimmed or damaged.
  */
 import { crc32 } from 'node:zlib';
 import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
@@ -26,14 +26,14 @@ import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-
 import { placeOf, segmentsIn } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
 
-/** A listing can miss a segment that is being moved. */
+/** How many times to list the segments again. A listing can miss a segment that is being moved. */
 const LISTINGS_MAX = 3;
-/** The number of segments whose index a thread keeps: about 20 KiB each. */
+/** The number of segment indexes that a thread caches, at about 20 KiB each. */
 const INDEXED_MAX = 512;
-/** Where a page begins in its buffer. An EntryReader expects the header of a storage unit before it. */
+/** The offset of a page in its buffer. EntryReader expects space for a storage unit's header before it. */
 const PAGE_OFFSET = UNIT_HEADER_BYTES;
 
-/** Lets this thread read the file of a log with a window, through the owner's descriptor. */
+/** Gives this thread a FileReader that uses the owner's file descriptor. */
 export function readFromStore(memory: LogMemory): void {
   const { sharedFile } = memory;
   memory.file = new FileReader(
@@ -48,23 +48,21 @@ export class FileReader implements EntryFile {
   readonly #file: ReadableFile;
   readonly #shape: FileShape;
   #loader: BatchLoader | undefined;
-  /** In the order of their positions. */
+  /** The known segments, in position order. */
   #segments: SegmentIndex[] = [];
-  /**
-   * The durable mark when the segments were listed: a later position may be in a segment that is not listed.
-   */
+  /** The durable mark at the last listing. Later positions may be in a segment that is not listed. */
   #listedTo = 0;
-  /** The segments that have an index, the least recently used first. */
+  /** The segments whose index is built, least recently used first. */
   readonly #indexed = new Set<SegmentIndex>();
   #bytes = new Uint8Array(0);
   #records!: BatchReader;
-  /** For each record of the loaded page, its first position, and its offset or a negated Absent. */
+  /** For each record of the loaded page: its first position, and its offset or a negated Absent code. */
   #positions: number[] = [];
   #offsets: number[] = [];
   #end = 0;
-  /** The offset of the entry that at() has found. */
+  /** The offset of the entry that at() found last. */
   #found = 0;
-  /** The positions that batches up to #trimsBatch record as trimmed one by one. */
+  /** The individually trimmed positions recorded by the batches up to number #trimsBatch. */
   readonly #trimmed = new Set<number>();
   #trimsBatch = 0;
 
@@ -100,7 +98,7 @@ export class FileReader implements EntryFile {
       const damaged = segment.firstDamaged(position);
       if (damaged !== undefined) {
         if (damaged === suspected) throw this.#damaged(damaged);
-        // The segment may have been moved while it was read.
+        // Retry once before reporting damage, because the segment may have been moved during the read.
         suspected = damaged;
         return false;
       }
@@ -118,7 +116,7 @@ export class FileReader implements EntryFile {
   #retry(position: number, attempt: () => boolean): boolean {
     if (position >= this.#listedTo) this.#list(false);
     for (let listings = 0; !attempt(); listings++) {
-      // AFTER the read: a segment is reused only once the trim mark has passed it.
+      // Check AFTER the read: a segment is reused only once the trim mark has passed it.
       if (position < this.#memory.sequencer.trimMark()) return false;
       if (listings === LISTINGS_MAX) throw this.#damaged(position);
       this.#list(true);
@@ -130,7 +128,7 @@ export class FileReader implements EntryFile {
   #list(isFull: boolean): void {
     const { sequencer, sharedFile } = this.#memory;
     const { segmentBytes } = this.#shape;
-    // BEFORE the reads.
+    // Load the marks BEFORE reading the file.
     const durable = sequencer.durableMark();
     const trimMark = sequencer.trimMark();
     const trimsBatch = sharedFile.trimsBatch();
@@ -138,8 +136,8 @@ export class FileReader implements EntryFile {
     const known = new Map(inUse.map((segment) => [segment.index, segment]));
     const segments: SegmentIndex[] = [];
     this.#batches.invalidate();
-    // Downwards, as segments move. Of two copies, the lower one is then listed last, and is the one to be
-    // read.
+    // Scan downwards, the direction in which segments move. Of two copies, the lower is listed last and
+    // wins.
     for (let index = segmentsIn(this.#file, segmentBytes) - 1; index >= 0; index--) {
       const segment = known.get(index);
       const batch = segment ? undefined : this.#batches.firstHeaderAt(placeOf(index, segmentBytes));
@@ -154,13 +152,13 @@ export class FileReader implements EntryFile {
     for (const segment of this.#indexed) if (!listed.has(segment)) this.#indexed.delete(segment);
   }
 
-  /** Marks the page's segment as the most recently used. */
+  /** Finds the page that contains `position`, and marks its segment as the most recently used. */
   #pageOf(position: number): Page | undefined {
     const segments = this.#segments;
     for (let i = countOf(segments, ({ first }) => first <= position) - 1; i >= 0; i--) {
       const segment = segments[i];
       const page = segment.pageOf(position, this.#batches);
-      // Only a segment whose first batch is torn hides an earlier one.
+      // Skip a segment whose first batch is torn. Its positions are in an earlier segment.
       if (segment.lastNumber < segment.number) continue;
       this.#markUsed(segment);
       return page;
@@ -220,7 +218,7 @@ export class FileReader implements EntryFile {
     this.reader = new EntryReader(slots, new Int32Array(buffer), this.#bytes, headerWords);
   }
 
-  /** `log.trim` is recorded in a later batch. If the store has such records, each thread reads them once. */
+  /** Returns true if `log.trim` removed this position. Each thread reads the store's trim records once. */
   #isTrimmedAlone(position: number): boolean {
     const { sharedFile } = this.#memory;
     if (position >= sharedFile.trimsEnd()) return false;
@@ -229,13 +227,13 @@ export class FileReader implements EntryFile {
       for (let listings = 0; listings < LISTINGS_MAX && !this.#tryCollectTrims(last); listings++) {
         this.#list(true);
       }
-      // A damaged batch does not keep earlier entries from being read.
+      // Advance even if some batches are damaged, so that earlier entries stay readable.
       this.#trimsBatch = last;
     }
     return this.#trimmed.has(position);
   }
 
-  /** Adds the trims of the batches up to number `last`. Returns whether it has found all of these batches. */
+  /** Collects the trim records of the batches up to number `last`. Returns false if a batch was missing. */
   #tryCollectTrims(last: number): boolean {
     const trimMark = this.#memory.sequencer.trimMark();
     const segments = this.#segments;
@@ -243,7 +241,7 @@ export class FileReader implements EntryFile {
     const unseen = countOf(segments, ({ number }) => number <= this.#trimsBatch) - 1;
     let reached: number | undefined;
     let isComplete = true;
-    // Starts one segment earlier, since the one that the search has found may begin with a torn batch.
+    // Start one segment early, because the segment that the search found may begin with a torn batch.
     for (const segment of segments.slice(Math.max(0, inUse - 1, unseen - 1))) {
       if (segment.number > last) break;
       this.#batches.invalidate();

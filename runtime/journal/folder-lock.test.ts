@@ -18,11 +18,11 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { holderOf, lockDirectory } from './directory-lock.ts';
 
 const DEADLINE_MS = 10_000;
-/** A lock that is free without a look at whether its holder still touches its file. */
+/** A quiet period so long that a test would time out if it had to wait for it. */
 const ENDLESS_MS = 3_600_000;
 const ID = '0123456789ab';
 
-/** Locks the directory as an earlier version does, says so, and keeps it until it is killed. */
+/** A script that locks the directory like an earlier version, prints `locked`, and runs until killed. */
 const EARLIER = `
   const fs = require('node:fs');
   const [directory, id] = process.argv.slice(1);
@@ -71,7 +71,7 @@ function codeOf(locked: Promise<unknown>): Promise<string> {
 }
 
 folderLock(
-  'is respected while its process lives, and replaced by one of many after that',
+  'is respected while its process is alive, and then replaced by exactly one contender',
   async () => {
     if (process.platform !== 'linux') return;
     const { pid } = await startEarlier();
@@ -90,17 +90,17 @@ folderLock(
   },
 );
 
-folderLock('does not take the place of a lock that is held', async () => {
+folderLock('cannot replace a file lock that is held', async () => {
   const held = await lockDirectory(directory);
   const made = join(directory, `lock.${ID}`);
   mkdirSync(made);
-  // What an earlier version does, first and last.
+  // These are the first and last steps of an earlier version's locking.
   assert.throws(() => readdirSync(join(directory, 'lock')), /ENOTDIR/);
   assert.throws(() => renameSync(made, join(directory, 'lock')), /ENOTDIR/);
   await held.release();
 });
 
-folderLock('of another machine is held for as long as that touches it', async () => {
+folderLock('from another machine is respected while its file is being touched', async () => {
   const file = join(directory, 'lock', `${ID}.json`);
   mkdirSync(join(directory, 'lock'));
   writeFileSync(file, JSON.stringify({ pid: 7, host: 'elsewhere', machine: 'another' }));

@@ -1,11 +1,13 @@
 /**
- * The lock of earlier versions, which may still run: a folder in the place of the file `lock`.
+ * Detects the directory lock of earlier versions, which may still be running. They create `lock` as a
+ * folder:
  *
- *     lock/ID.json   who the holder is; touched every second
- *     lock/ID        a socket where the holder listens
+ *     lock/ID.json   identifies the holder, who touches the file every second
+ *     lock/ID        a socket on which the holder listens
  *
- * The kernel answers at the socket for as long as the holder lives, even if its event loop is blocked. Where
- * there is no answer, as from another machine, a holder is dead once it has stopped touching its file.
+ * The kernel accepts connections on the socket while the holder is alive, even if its event loop is
+ * blocked. If the socket is unreachable, as from another machine, the holder is dead once it stops touching
+ * its file.
  */
 import { closeSync, lstatSync, openSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -15,17 +17,17 @@ import { type DirectoryHolder, machine, readHolder } from './directory-holder.ts
 import { writtenMs } from './disk-folder.ts';
 
 const LOOK_MS = 200;
-/** Long enough for a holder whose disk or garbage collector keeps it from its timers. */
+/** Long enough to tolerate a holder whose timers are delayed by disk I/O or garbage collection. */
 export const QUIET_MS = 10_000;
 const HOLDER = /^[\da-f]{12}\.json$/;
-/** What a holder has in the folder, and what file managers leave in every folder. */
+/** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
 const REMOVED = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
 
 export function isFolderLock(lock: string): boolean {
   return lstatSync(lock, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
-/** The living process that holds the folder; undefined: there is none. */
+/** Resolves to the live process that holds the folder lock, or to undefined if there is none. */
 export async function folderHolder(
   lock: string,
   quietMs: number,
@@ -36,15 +38,15 @@ export async function folderHolder(
   const path = join(lock, file);
   const holder = readHolder(path);
   const answer = await ask(lock, basename(file, '.json'));
-  // It is too busy to accept.
+  // EAGAIN means that the holder is alive, but its listen backlog is full.
   if (answer === undefined || answer === 'EAGAIN') return holder;
   if (answer === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
   return (await isTouched(path, quietMs)) ? holder : undefined;
 }
 
-/** Removes what a dead holder left, by names that no other has: so it harms no process that came since. */
+/** Removes a dead holder's folder, or returns the live holder. Only the listed, unique names are deleted. */
 export async function removeDeadFolder(lock: string, quietMs: number) {
-  // BEFORE the look at the holder: another's files may be there after it.
+  // List BEFORE checking the holder, because a new holder's files may appear afterwards.
   const names = readdirSync(lock);
   const holder = await folderHolder(lock, quietMs, names);
   if (holder !== undefined) return holder;
@@ -55,11 +57,11 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
   return undefined;
 }
 
-/** undefined: the holder listens. Otherwise the code of the error. */
+/** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
 async function ask(lock: string, id: string): Promise<string | undefined> {
   if (process.platform === 'win32') return errorAt(`\\\\.\\pipe\\tangolog-${id}`);
   if (process.platform !== 'linux') return errorAt(join(lock, id));
-  // The path of a socket must be short.
+  // Go through a descriptor, because socket paths are limited to about 100 bytes.
   const folder = openSync(lock, 'r');
   try {
     return await errorAt(`/proc/self/fd/${folder}/${id}`);
@@ -80,7 +82,7 @@ function errorAt(path: string): Promise<string | undefined> {
 
 async function isTouched(path: string, quietMs: number): Promise<boolean> {
   const touchedMs = writtenMs(path);
-  // Looks are counted, and not the time: a process that was stopped meanwhile has to look again.
+  // Count polls instead of elapsed time, so that a process that was suspended still polls long enough.
   for (let leftMs = quietMs; leftMs > 0; leftMs -= LOOK_MS) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     if (writtenMs(path) !== touchedMs) return true;

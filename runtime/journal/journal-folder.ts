@@ -1,21 +1,23 @@
-/** What a journal asks of the disk. All calls block. Errors are the system's, with their `code`. */
+/** The file system interface of the journal. All calls block, and throw system errors that have a `code`. */
 
 export interface JournalFile {
   size(): number;
-  /** Fills `bytes` from `at` on; returns how many there were: fewer only at the end of the file. */
+  /**
+   * Reads into `bytes` from offset `at` and returns the count, which is short only at the end of the file.
+   */
   read(bytes: Uint8Array, at: number): number;
-  /** Writes at least one of `bytes` at `at`, and returns how many. The file grows as needed. */
+  /** Writes at least one byte at offset `at` and returns the count. The file grows as needed. */
   write(bytes: Uint8Array, at: number): number;
-  /** What was written before the call is on the disk, and the size of the file, once it returns. */
+  /** Makes all earlier writes and the file's size durable. */
   sync(): void;
-  /** Cuts the file to `size` bytes. That is durable after the next sync. */
+  /** Truncates the file to `size` bytes. The new size is durable after the next sync. */
   truncate(size: number): void;
   close(): void;
-  /** By how many bytes the file could grow from `size`. Infinity, or no such method: unknown. */
+  /** Returns how many bytes the file could grow from `size`, or Infinity if that is unknown. */
   growthMax?(size: number): number;
-  /** The system's descriptor, which every thread can read from; undefined: there is none. */
+  /** The file descriptor, if there is one. Any thread can read from it. */
   readonly descriptor?: number;
-  /** Where the system says that the open file is now; undefined: it does not say. */
+  /** Returns the current path of the open file, or undefined if the system does not provide it. */
   path?(): string | undefined;
 }
 
@@ -23,21 +25,21 @@ export type ReadableFile = Pick<JournalFile, 'size' | 'read'>;
 
 export interface JournalFolder {
   open(name: string): JournalFile | undefined;
-  /** An empty file in the place of whatever had the name. */
+  /** Creates an empty file, replacing any existing file of that name. */
   create(name: string): JournalFile;
-  /** Takes the place of whatever was called `to`. */
+  /** Renames a file, replacing any existing file named `to`. */
   rename(from: string, to: string): void;
   remove(name: string): void;
-  /** Names that were given and taken before the call are on the disk once it returns. */
+  /** Makes all earlier creations, renames and removals durable. */
   sync(): void;
 }
 
-/** Whether a write has found no room; nothing else is wrong then. EFBIG: the file must not become larger. */
+/** Returns true if a call failed only for lack of space: a full disk, a quota, or the file size limit. */
 export function isFull({ code = '' }: NodeJS.ErrnoException): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code);
 }
 
-/** After such an error it is unknown what the disk has. */
+/** Returns true if a sync failed. The contents of the disk are unknown after that. */
 export function isFailedSync(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'fdatasync';
 }

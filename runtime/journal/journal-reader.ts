@@ -1,13 +1,13 @@
 /**
- * Reads what a store's file holds: from the segment that has the first position that is not trimmed, batch
- * after batch, to the end.
+ * Recovery: reads a store's file batch by batch, from the segment with the first untrimmed position to the
+ * end.
  *
- * Only one batch at a time is written and not synced. So the last one may be torn by a power loss, and is
- * cut. If a batch is not whole and a later one has been begun, it had been on the disk, and is damaged:
- * ERR_CORRUPT.
+ * At most one batch is unsynced at any time, so a power loss can tear only the last batch, which is then
+ * discarded. If an invalid batch is followed by a later header, it had been durable and was damaged
+ * afterwards. That is ERR_CORRUPT.
  *
- * A later one is looked for wherever it might be, in the middle of entries too. Those may have copies of the
- * store's own batches in them, but never of one that is later than they are, nor at its place in the file.
+ * The reader searches for later headers at every possible offset, including inside entries. An entry may
+ * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
  */
 import { TangoError } from '../../common/tango-error.ts';
 import {
@@ -22,21 +22,21 @@ import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import { displacementOf, placeOf, SEGMENTS_MIN, type Segment, segmentsIn } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
-/** What is in a file, and how a journal goes on there. */
+/** The result of recovery: what the file contains, and where the journal continues. */
 export interface JournalContents {
   readonly end: JournalEnd;
   readonly threads: number;
-  /** How many positions above the end may have been granted; 0: the log was closed. */
+  /** How many positions beyond the end may have been granted. 0 means that the log was closed cleanly. */
   readonly window: number;
   readonly cutBytes: number;
-  /** For each of `end.segments`, about the bytes of its records. */
+  /** The approximate size of the records in each of `end.segments`. */
   readonly recordBytes: readonly number[];
   /** Whether a batch may record the trim of a single position. */
   readonly mayHaveTrims: boolean;
 }
 
 export interface JournalTaker extends RecordTaker {
-  /** Once, before any record: every position below it is trimmed. */
+  /** Called once, before any record. Every position below `trimMark` is trimmed. */
   begin(trimMark: number): void;
 }
 
@@ -59,7 +59,7 @@ export class JournalReader {
   readonly #bytes: Uint8Array;
   readonly #batches: BatchReader;
 
-  /** `name` is for messages. */
+  /** @param name The file name to use in error messages. */
   constructor(file: JournalFile, name: string, shape: StoreShape) {
     this.#file = file;
     this.#name = name;
@@ -68,7 +68,7 @@ export class JournalReader {
     this.#batches = new BatchReader(this.#bytes, shape.id, shape.backpointers);
   }
 
-  /** Hands all that is not trimmed to `taker`. It is on the disk then. ERR_CORRUPT with file and offset. */
+  /** Passes all untrimmed records to `taker` and makes them durable. Throws ERR_CORRUPT with the offset. */
   read(taker?: JournalTaker): JournalContents {
     const contents = this.look(taker);
     settle(this.#file, this.#shape, contents.end);
@@ -76,18 +76,18 @@ export class JournalReader {
   }
 
   /**
-   * As read, but writes nothing: the last batch may be in the system's memory alone. Without a `taker` it
-   * verifies only the first batch of each segment and the last segment.
+   * Like read(), but writes nothing, so the last batch may exist only in the page cache. Without a `taker`,
+   * it verifies only the last segment and the first batch of every other segment.
    */
   look(taker?: JournalTaker): JournalContents {
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
     const all = this.#begunSegments(count);
-    // The original of a moved segment is free, and may be partly overwritten.
+    // Drop the originals of moved segments. They are free and may be partly overwritten.
     const begun = all.filter(({ number }, i) => number !== all[i - 1]?.number);
     const newest = begun.at(-1);
     const last = newest && this.#walk(newest);
-    // A segment is moved only after a later one was begun.
+    // The newest segment is never moved, so a moved one here means that a later segment is lost.
     if (newest !== undefined && newest.displacement > 0) throw this.#damagedAfter(last);
     if (last !== undefined && last.batch.segments > count) throw this.#damaged(this.#file.size());
     const cutBytes = this.#cutAfter(last, count, all);
@@ -136,7 +136,7 @@ export class JournalReader {
     }
   }
 
-  /** Those that begin with a whole batch, in the order of their batches, and then of their indexes. */
+  /** Returns the segments that start with a valid batch, ordered by batch number and then by index. */
   #begunSegments(count: number): Found[] {
     const begun: Found[] = [];
     for (let index = 0; index < count; index++) {
@@ -158,7 +158,7 @@ export class JournalReader {
     return begun.sort((a, b) => a.number - b.number || a.index - b.index);
   }
 
-  /** Goes through the batches that follow each other from the beginning of the segment, which is loaded. */
+  /** Loads a segment, visits its consecutive valid batches, and returns the last one. */
   #walk(segment: Found, before?: Last, visit?: (at: number, batch: FoundBatch) => void): Last {
     this.#load(segment.index, this.#bytes.length, segment.displacement);
     let last = before;
@@ -169,12 +169,12 @@ export class JournalReader {
       last = { batch, segment, at };
       at += batch.bytes;
     }
-    // It begins with a whole batch: what is missing lies before that.
+    // The segment starts with a valid batch, so the damage lies before it.
     if (last === undefined || last.segment !== segment) throw this.#damagedAfter(last);
     return last;
   }
 
-  /** Bytes of one more batch, not synced; ERR_CORRUPT if a later one follows. The last segment is loaded. */
+  /** Returns the size of a torn final batch, or throws ERR_CORRUPT. The last segment must be loaded. */
   #cutAfter(last: Last | undefined, count: number, begun: readonly Found[]): number {
     let cut = last === undefined ? 0 : this.#tornAt(last.at + last.batch.bytes, last);
     const known = new Set(begun.map(({ index }) => index));
@@ -186,7 +186,7 @@ export class JournalReader {
     return cut;
   }
 
-  /** Bytes of the batch after the last one, if it was begun at `from`; nothing later may follow. */
+  /** Returns the size of a torn batch at `from`, or 0. Throws ERR_CORRUPT if a later header follows. */
   #tornAt(from: number, last: Last | undefined): number {
     const after = last?.batch ?? EMPTY;
     if (this.#batches.hasLater(from, after.number + 1)) throw this.#damagedAfter(last);
@@ -215,7 +215,10 @@ export class JournalReader {
   }
 }
 
-/** Writes again what a failed sync may have left in memory alone: the last batch, or the header of a copy. */
+/**
+ * Makes the recovered state durable. It rewrites the last batch and the headers of moved segments before it
+ * syncs, because after a failed sync they may exist only in the page cache, marked as clean.
+ */
 export function settle(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
   for (const index of end.copies ?? []) {
     const header = new Uint8Array(BATCH_HEADER_BYTES);

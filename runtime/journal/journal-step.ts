@@ -1,5 +1,5 @@
 /**
- * One step of the journal, taken by the thread that has the pen:
+ * One write cycle of the journal, run by the thread that holds the file's write lock (JournalPen):
  *
  *   next decided positions, in order ──▶ one batch ──▶ write ──▶ sync ──▶ durable mark
  */
@@ -15,19 +15,19 @@ import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
 import { shrinkStep } from './shrinking.ts';
 
-/** How long the system's answer about free space is used, unless the file changes its size. */
+/** How long the file system's free space is cached, unless the file's size changes. */
 const GROWTH_CACHE_MS = 100;
 
 export class JournalStep {
   readonly writer: JournalWriter;
   readonly batches: LogBatches;
-  /** Never falls: as many positions may have been granted. */
+  /** The grant window. It never shrinks, because that many positions may already have been granted. */
   window = 0;
   readonly #client: LogClient;
   readonly #isInPlace: PlaceCheck;
-  /** By how many bytes the file could grow, when the system was asked, and the file's size then. */
+  /** How many bytes the file could grow, with the time and the file size at which that was measured. */
   #growth = { bytes: 0, atMs: 0, size: -1 };
-  /** When keepReserve() may try again after the disk has refused it. */
+  /** The earliest time at which keepReserve() retries after finding the disk full. */
   #reserveRetryMs = 0;
 
   constructor(
@@ -42,25 +42,25 @@ export class JournalStep {
     this.#isInPlace = isInPlace;
   }
 
-  /** AFTER the pen was taken: goes on where its last holder has stopped. */
+  /** Loads the file's end as the previous lock holder left it. Call it AFTER taking the write lock. */
   takeOver(): void {
     const { journalPen } = this.#client.memory;
     this.writer.goOnFrom(journalPen.end);
     this.window = journalPen.window;
   }
 
-  /** BEFORE the pen is freed. */
+  /** Publishes the file's end for the next lock holder. Call it BEFORE releasing the write lock. */
   handOver(): void {
     this.#client.memory.journalPen.setEnd(this.writer.end, this.window);
   }
 
-  /** Puts what `batches` has collected on the disk. Throws the system's errors, and StoreReplaced. */
+  /** Writes and syncs the batch that `batches` has collected. Throws system errors and StoreReplaced. */
   write(isClosed = false, beginsSegment = false): void {
     const client = this.#client;
     const { sequencer, threads, journalFigures, sharedFile } = client.memory;
     const { batch } = this.batches;
-    assert(this.writer.mark >= sequencer.durableMark(), 'what was told is not written over');
-    // AFTER the entries: what was trimmed to make room for them is known to be trimmed where they are.
+    assert(this.writer.mark >= sequencer.durableMark(), 'acknowledged positions must not be overwritten');
+    // Read this AFTER collecting, so the batch also records the trims that made space for its entries.
     const trimMark = sequencer.trimMark();
     const ahead = client.tail() - this.writer.mark - batch.positions;
     this.window = nextWindow(client.memory, this.window, ahead);
@@ -75,7 +75,7 @@ export class JournalStep {
     const startedMs = client.context.now();
     const bytes = client.outside(() => {
       const written = this.writer.write(batch, head, beginsSegment);
-      // BEFORE it is acknowledged.
+      // Check BEFORE the batch is acknowledged.
       if (!this.#isInPlace(this.writer.file)) throw new StoreReplaced();
       return written;
     });
@@ -88,7 +88,7 @@ export class JournalStep {
     journalFigures[Figure.FILE_BYTES] = this.writer.bytes;
   }
 
-  /** Takes one step of shrinking the file, and returns whether it was the last. Throws as write() does. */
+  /** Runs one step of shrinking the file and returns true if it was the last. Throws like write(). */
   shrink(isClosed = false): boolean {
     const client = this.#client;
     return shrinkStep(this.writer, {
@@ -100,7 +100,7 @@ export class JournalStep {
     });
   }
 
-  /** Grows the file if less than the reserve for deletions is allocated and free. Only for the journal. */
+  /** Grows the file if its free space is below the reserve for deletions. Only the journal calls this. */
   keepReserve(): void {
     const { writer } = this;
     const client = this.#client;
@@ -118,7 +118,7 @@ export class JournalStep {
     this.publishFreeSpace();
   }
 
-  /** Publishes how many bytes the file can still take. Only the journal knows that: not for callers. */
+  /** Publishes how many more bytes the file can accept. Only the journal has the data to call this. */
   publishFreeSpace(): void {
     const { writer } = this;
     const client = this.#client;
@@ -131,7 +131,7 @@ export class JournalStep {
     client.memory.usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
   }
 
-  /** Tells all threads what the disk has. */
+  /** Advances the durable mark, wakes waiting threads, and allows the sequencer to grant more positions. */
   tell(): void {
     const { sequencer, views } = this.#client.memory;
     sequencer.raiseDurableMark(this.writer.mark);

@@ -1,11 +1,14 @@
-/** Each batch is synced before the next. After a death or an error, the same positions are written again. */
+/**
+ * Appends batches to a store's file, and syncs each batch before the next. After an error or the death of
+ * the writing thread, the same positions are written again.
+ */
 import type { BatchEnd } from '../../shared-memory/journal-lock.ts';
 import { BATCH_HEADER_BYTES, type BatchHead, type BatchWriter, RUN_BYTES } from './batch.ts';
 import { type JournalFile, writeWhole } from './journal-folder.ts';
 import { placeOf, type Segment, Segments } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
-/** Where a journal ends: what the next batch follows. */
+/** The end of the journal, where the next batch continues. */
 export interface JournalEnd extends BatchEnd {
   readonly segments: readonly Segment[];
   /** The indexes of moved segments whose original is still in the file. */
@@ -22,16 +25,16 @@ export const EMPTY: JournalEnd = {
   trimMark: 0,
 };
 
-/** Without a spare segment, this share of the last one is reserved for batches without entries. */
+/** If there is no spare segment, this share of the last segment is reserved for batches without entries. */
 const RESERVED_SHARE = 1 / 16;
-/** The largest shares of a segment that its batch headers take, and that one part of a checkpoint takes. */
+/** Upper bounds for the share of a segment used by batch headers, and by one part of a checkpoint. */
 const [HEADERS_SHARE, PART_SHARE] = [1 / 64, 1 / 4];
 
-/** The checksum that a writer has just read back. */
+/** A buffer for reading back the checksum of the last batch. */
 const FOUND = new Uint32Array(1);
 const FOUND_BYTES = new Uint8Array(FOUND.buffer);
 
-/** What is at the path of the store is not what was opened there. */
+/** Thrown if the store's file was removed, replaced or overwritten while it was open. */
 export class StoreReplaced extends Error {}
 
 export class JournalWriter {
@@ -40,7 +43,7 @@ export class JournalWriter {
   readonly segments: Segments;
   #end: BatchEnd;
 
-  /** `end` is what a JournalReader has found: it has put that on the disk. */
+  /** @param end The end that JournalReader found. It must already be durable. */
   constructor(file: JournalFile, shape: StoreShape, end: JournalEnd, segmentCount?: number) {
     this.file = file;
     this.#shape = shape;
@@ -53,7 +56,7 @@ export class JournalWriter {
     return this.#end;
   }
 
-  /** Another writer has put batches into the same segment, and synced them. */
+  /** Continues after another writer has appended and synced batches in the same segment. */
   goOnFrom(end: BatchEnd): void {
     this.#end = end;
     this.segments.trimmedTo(end.trimMark);
@@ -63,7 +66,7 @@ export class JournalWriter {
     return this.#end.mark;
   }
 
-  /** Everything below it is trimmed, and the disk has that. */
+  /** The trim mark that is recorded on disk. */
   get trimMark(): number {
     return this.#end.trimMark;
   }
@@ -72,14 +75,15 @@ export class JournalWriter {
     return placeOf(this.segments.count, this.#shape.segmentBytes);
   }
 
-  /** False after a batch has taken the spare segment on a full disk. */
+  /** False once a batch has used the spare segment on a full disk. */
   get hasSpare(): boolean {
     return this.segments.count > this.segments.usedCount;
   }
 
   /**
-   * The bytes that entries can still take if the file can grow by `growthBytes`, which may be Infinity. It
-   * errs on the low side: a checkpoint that fills the file before it ends blocks all later changes.
+   * Estimates how many more bytes of entries fit if the file can grow by `growthBytes`, which may be
+   * Infinity. The estimate is conservative, because a checkpoint that runs out of space blocks all later
+   * changes.
    */
   freeBytes(growthBytes: number): number {
     const { segmentBytes, entryBytesMax } = this.#shape;
@@ -91,17 +95,17 @@ export class JournalWriter {
     return Math.floor((1 - HEADERS_SHARE) * bytes);
   }
 
-  /** Bytes that the next batch may have: what is left of the segment if `wanted` fit, or a whole one. */
+  /** Returns the capacity of the next batch: the rest of this segment if `wanted` fits, else a whole one. */
   roomFor(wanted: number): number {
     const left = this.left;
     return left >= BATCH_HEADER_BYTES + wanted ? left : this.#shape.segmentBytes;
   }
 
   /**
-   * Puts the batch on the disk, and returns its bytes. If it throws, nothing has changed, and another one may
-   * be written in its place: unless sync() has failed, after which it is unknown what a further one would
-   * make of it. Throws StoreReplaced if another store was copied over this one. `beginsSegment`: the batch
-   * goes to the lowest free segment even if it fits into the current one.
+   * Writes and syncs a batch, and returns its size. If it throws, the journal's end is unchanged and
+   * another batch may be written instead. The exception is a failed sync, after which no later sync can be
+   * trusted. Throws StoreReplaced if another store was copied over this one.
+   * @param beginsSegment Start the lowest free segment even if the batch fits in the current one.
    */
   write(
     batch: BatchWriter,
@@ -110,15 +114,15 @@ export class JournalWriter {
   ): number {
     const { number, checksum: before, mark: first } = this.#end;
     if (number > 0 && !this.#hasLast()) throw new StoreReplaced();
-    // Opening, closing and trimming write such batches, and have to work on a full disk.
+    // Opening, closing and trimming write minimal batches, which must succeed on a full disk.
     const isMinimal = batch.bytes <= BATCH_HEADER_BYTES + RUN_BYTES;
     if (
       batch.bytes > (isMinimal ? this.#unwritten : this.left) ||
       (beginsSegment && this.#end.offset > 0)
     ) {
       this.segments.next(first, head.trimMark, isMinimal);
-      // From now on, even if the batch fails: it may be whole all the same, and the one that is written in
-      // its place has the same number.
+      // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so
+      // its replacement, which has the same number, must overwrite it.
       this.#end = { ...this.#end, offset: 0 };
     }
     const { offset } = this.#end;
@@ -146,23 +150,23 @@ export class JournalWriter {
       mark: first + batch.positions,
       trimMark: head.trimMark,
     };
-    // AFTER the sync: a segment is written over only if the disk knows that it is trimmed.
+    // Free segments only AFTER the sync, so that none is reused before its trim is durable.
     this.segments.trimmedTo(head.trimMark);
     return bytes.length;
   }
 
-  /** Whether the last batch is durable in the current segment, so that all other segments are finished. */
+  /** True if the current segment has a durable batch, which means that all other segments are complete. */
   get hasBegunSegment(): boolean {
     return this.#end.offset > 0;
   }
 
-  /** See Segments.moveHighest(). Throws StoreReplaced as write() does. */
+  /** See Segments.moveHighest(). Throws StoreReplaced like write(). */
   moveHighest(): void {
     if (!this.#hasLast()) throw new StoreReplaced();
     this.segments.moveHighest();
   }
 
-  /** Cuts off the dropped segments. AFTER a batch with the new number of segments was synced. */
+  /** Removes the dropped segments from the file. Call it AFTER syncing a batch with the new segment count. */
   truncate(): void {
     this.file.truncate(this.bytes);
     this.file.sync();
@@ -173,7 +177,7 @@ export class JournalWriter {
     return count === FOUND_BYTES.length && FOUND[0] === this.#end.checksum >>> 0;
   }
 
-  /** The bytes that entries can still take in the current segment. */
+  /** The bytes available for entries in the current segment. */
   get left(): number {
     if (this.hasSpare || !this.hasBegunSegment) return this.#unwritten;
     return Math.max(0, this.#unwritten - Math.floor(RESERVED_SHARE * this.#shape.segmentBytes));

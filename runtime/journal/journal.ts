@@ -1,7 +1,10 @@
 /**
- * The journal: follows the log and keeps it on disk. It has a thread of its own, which waits for the disk.
- * It looks at the log like any reader, in flight; for the disk it waits outside of flights. While no thread
- * waits for it, it leaves the pen to callers (caller-step.ts). All that a successor needs is in the file.
+ * The journal actor follows the log and writes it to disk. It has its own thread, because disk calls block.
+ * It reads entries inside a flight, like any reader, and leaves the flight before it waits for the disk.
+ *
+ * While no thread is waiting for the journal, it releases the file's write lock (JournalPen), so that
+ * callers can write batches themselves (caller-step.ts). If its thread dies, a successor recovers from the
+ * file.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -23,29 +26,29 @@ import { isWorthShrinking, ShrinkSchedule } from './shrinking.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 import { evict } from './window.ts';
 
-/** Below zero, unlike those of the client. */
+/** Timer ids are negative, to distinguish them from the log client's timers. */
 const TIMER_STEP = -1;
 const TIMER_LOOK = -2;
-/** Until the next look: longer and longer while nothing is to be written. */
+/** The maximum poll interval. The interval doubles while there is nothing to write. */
 const LOOK_MS_MAX = 80;
-/** At first, if a thread waits for a position that is being written, */
+/** The initial poll interval while a thread waits for a position that is still being written. */
 const HOLE_MS = 0.02;
-/** and if none waits. */
+/** The minimum poll interval while no thread is waiting. */
 const LOOK_MS = 1;
-/** While callers write, each of them takes along what has not waited for the disk. */
+/** The poll interval while callers write the file. Their batches also include other threads' entries. */
 const CALLERS_MS = 10;
 const FULL_PAUSE_MS = 100;
-/** A grant takes less than a microsecond, and longer if its thread has to wait for a core. */
+/** How long finish() waits for a grant. One takes under a microsecond, unless its thread is descheduled. */
 const GRANT_MS_MAX = 100;
 
-/** How often a client asks again before its first request counts for nothing, at least. */
+/** A request is dropped after this many request timeouts. By then the client has sent it again. */
 const REPEATS = 3;
 
-/** Answered once the disk has what was asked for, and the trim mark of that time. */
+/** A request is answered once its position, and the trim mark at the time of its arrival, are durable. */
 interface Request extends RequestHead {
   readonly type: number;
   readonly trimMark: number;
-  /** From then on no thread waits for this answer: it has asked again. */
+  /** After this time the client has retried and no longer waits for this reply. */
   readonly staleMs: number;
 }
 
@@ -56,22 +59,22 @@ export class Journal implements Actor {
   readonly #isInPlace: PlaceCheck;
   readonly #reply = new Message();
   #requests: Request[] = [];
-  /** Positions trimmed by themselves that the disk has otherwise. */
+  /** Individually trimmed positions whose trim is not on disk yet. */
   readonly #trimmed = new Set<number>();
   readonly #shrinking = new ShrinkSchedule();
   #pauseMs = HOLE_MS;
-  /** A timer cannot be taken back: one at a time, */
+  /** True while a TIMER_STEP is pending. Timers cannot be cancelled, so only one is set at a time. */
   #stepsSoon = false;
-  /** or the earliest that was set counts, which fires then. */
+  /** The deadline of the earliest pending TIMER_LOOK. Timers that fire before it are stale and ignored. */
   #nextLookMs = Number.POSITIVE_INFINITY;
-  /** Why nothing more is written; 0: it is. */
+  /** The reason why the journal has stopped writing, or 0 while it works. */
   #failure = 0;
   #store: StoreFile | undefined;
-  /** undefined: the file has to be read first. */
+  /** Undefined if the file must be read before the next write. */
   #steps: JournalStep | undefined;
   /** The durable mark after the last step. */
   #seenMark = 0;
-  /** Until then, callers are expected to go on writing. */
+  /** Callers are expected to continue writing the file until this time. */
   #carriedMs = 0;
 
   constructor(client: LogClient, folder: JournalFolder, isInPlace: PlaceCheck) {
@@ -82,7 +85,7 @@ export class Journal implements Actor {
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    // Some positions may be junk on disk that a thread is still about to write.
+    // Do not resume after finish(): positions that threads are still writing may be junk on disk.
     if (this.#client.memory.sequencer.refused() === JOURNAL_ENDED) this.#failure = JOURNAL_ENDED;
     this.#step();
   }
@@ -113,18 +116,18 @@ export class Journal implements Actor {
   }
 
   /**
-   * Writes the rest of a closed log, however long the disk takes. No caller writes the file any more. Further
-   * appends are refused, and unfinished ones are completed or become junk.
+   * Flushes the rest of a closed log, without a timeout. Callers no longer write the file. New appends are
+   * rejected, and unfinished appends are either completed or turned into junk.
    */
   finish(): void {
-    // FIRST: threads that are still at it are granted nothing more.
+    // FIRST stop the sequencer from granting positions to threads that are still running.
     const { sequencer, journalFigures } = this.#client.memory;
     sequencer.refuse(JOURNAL_ENDED);
     try {
       if (this.#failure === 0) this.#writeEnd();
       else if (this.#failure !== JOURNAL_ENDED) journalFigures[Figure.LACKS_END] = this.#failure;
     } catch (error) {
-      // The next life finds what was synced.
+      // The next open() recovers whatever was synced.
       journalFigures[Figure.LACKS_END] = isFull(error as Error) ? DISK_FULL : failureOf(error);
     }
     this.#failure = JOURNAL_ENDED;
@@ -134,13 +137,14 @@ export class Journal implements Actor {
   #writeEnd(): void {
     const isClosed = this.#grantsHaveEnded();
     let steps: JournalStep | undefined;
-    // A caller has the pen only until it has seen that the log is closed.
+    // Spin: a caller releases the write lock as soon as it sees that the log is closed.
     while (steps === undefined) steps = this.#tryTake(() => false);
     const { batches, writer } = steps;
     do {
       while (this.#writeNext(steps, false)) steps.tell();
     } while (writer.mark < this.#client.tail() && this.#tryFill(writer.mark));
-    // A thread that is still about to write one of these must not be told that the disk has it.
+    // Write the remaining holes as junk without advancing the durable mark. Their writers may still be
+    // running and must not be acknowledged.
     while (writer.mark < this.#client.tail()) this.#writeNext(steps, true);
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
@@ -148,7 +152,7 @@ export class Journal implements Actor {
       steps.keepReserve();
       if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
     } catch {
-      // The file has the whole log, whatever its size.
+      // Shrinking is optional. The file already holds the whole log.
     }
   }
 
@@ -162,7 +166,7 @@ export class Journal implements Actor {
     return filled.isSettled() && filled.error === undefined;
   }
 
-  /** Whether no thread is still within a grant that began before the refusal; one may have died there. */
+  /** Waits for a grant in progress to end. Returns false on timeout, since its thread may have died. */
   #grantsHaveEnded(): boolean {
     const { memory, context } = this.#client;
     const endMs = context.now() + GRANT_MS_MAX;
@@ -170,7 +174,7 @@ export class Journal implements Actor {
     return true;
   }
 
-  /** After the messages that have come meanwhile. */
+  /** Schedules a step to run after the messages that are already queued. */
   #stepSoon(): void {
     if (this.#stepsSoon) return;
     this.#stepsSoon = true;
@@ -215,11 +219,11 @@ export class Journal implements Actor {
     return this.#requests.length > 0 || this.#trimmed.size > 0;
   }
 
-  /** With the pen. False: there was nothing to write. */
+  /** Writes the next batch and answers requests. Needs the write lock. Returns false if it found no work. */
   #serve(steps: JournalStep): boolean {
     const { sequencer, journalPen } = this.#client.memory;
     const hasWritten = this.#writeNext(steps, false);
-    // BEFORE threads learn of the batch, or get an answer: they decide by it what the disk can take.
+    // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
     steps.publishFreeSpace();
     if (hasWritten) steps.tell();
     this.#seenMark = steps.writer.mark;
@@ -229,7 +233,7 @@ export class Journal implements Actor {
     const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
-    // Callers do not know of the reserve that a file without a spare segment keeps.
+    // Keep the lock if there is no spare segment, because callers do not know about the reserve.
     if (!this.#isAsked && index !== undefined && steps.writer.hasSpare) {
       journalPen.setSegment(index, count);
       steps.handOver();
@@ -238,7 +242,7 @@ export class Journal implements Actor {
     return hasWritten || shrinks;
   }
 
-  /** Takes one step of shrinking. False: the disk was too full for it, and the file has to be read again. */
+  /** Runs one step of shrinking. Returns false if the disk was too full; the file must then be read again. */
   #tryShrink(steps: JournalStep): boolean {
     try {
       if (steps.shrink()) this.#shrinking.finished(steps.writer.segments);
@@ -253,12 +257,12 @@ export class Journal implements Actor {
     }
   }
 
-  /** Takes the pen; undefined: a caller has it that `mayWrite`. */
+  /** Takes the write lock. Returns undefined if a caller holds it and `mayWrite` is true for that caller. */
   #tryTake(mayWrite: (caller: number) => boolean): JournalStep | undefined {
     const { journalPen } = this.#client.memory;
     const holder = journalPen.holder();
     if (holder === Pen.REPLACED) throw new StoreReplaced();
-    if (holder === Pen.SYNC_FAILED) throw new Error('the sync of a caller has failed');
+    if (holder === Pen.SYNC_FAILED) throw new Error('a sync by another thread has failed');
     if ((holder > 0 && mayWrite(holder)) || !journalPen.pass(holder, Pen.JOURNAL)) return undefined;
     if (holder === Pen.FREE) this.#steps?.takeOver();
     else if (holder !== Pen.JOURNAL) this.#steps = undefined;
@@ -266,10 +270,10 @@ export class Journal implements Actor {
     return this.#steps;
   }
 
-  /** Goes on where the store's file ends, as after a crash. */
+  /** Recovers the end of the store from its file, as after a crash. */
   #read(): JournalStep {
     const client = this.#client;
-    // Opened once: the process may have given up its rights since.
+    // Open the file only once, because the process may have dropped its privileges since.
     const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isInPlace(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
@@ -280,13 +284,13 @@ export class Journal implements Actor {
     const writer = new JournalWriter(file, shape, end);
     const steps = new JournalStep(client, writer, batches, this.#isInPlace);
     steps.window = window;
-    // The thread before this one may have written a batch without announcing it. If all threads wait for
-    // positions, no further batch would.
+    // The previous writer may have synced a batch without announcing it. Announce it now: if all threads
+    // are waiting for grants, no further batch would be written.
     steps.tell();
     return steps;
   }
 
-  /** False: there was nothing to write. */
+  /** Collects and writes one batch. Returns false if there was nothing to write. */
   #writeNext(steps: JournalStep, isLast: boolean): boolean {
     const { batches, writer } = steps;
     batches.collect(writer, this.#client.tail(), isLast, this.#trimmed);
@@ -300,13 +304,13 @@ export class Journal implements Actor {
     return true;
   }
 
-  /** Whether a thread waits for the disk to learn of a trim, or recording the trim mark frees a segment. */
+  /** Returns true if a thread waits for a trim to be durable, or recording the trim mark frees a segment. */
   #owesTrims({ trimMark, segments }: JournalWriter): boolean {
     if (segments.isFreedBy(this.#client.memory.sequencer.trimMark())) return true;
     return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
   }
 
-  /** Answers the requests that are done, or all of them with a refusal. */
+  /** Replies to the completed requests. If `outcome` is an error, replies to all requests with it. */
   #answer(outcome: number): void {
     const nowMs = this.#client.context.now();
     this.#requests = this.#requests.filter((request) => {
@@ -326,19 +330,19 @@ export class Journal implements Actor {
   #failed(error: unknown): void {
     const { sequencer } = this.#client.memory;
     if (isFull(error as Error) && !isFailedSync(error)) {
-      // Threads go on waiting: what they have changed is written once there is room.
+      // Requests stay pending. Their entries are written once space is available.
       this.#steps?.publishFreeSpace();
       sequencer.refuse(DISK_FULL);
       return this.#lookIn(FULL_PAUSE_MS);
     }
-    // It is unknown what of it is on the disk, and a second sync would say that all is.
+    // Stop for good. The disk's contents are unknown, and a second sync would wrongly report success.
     this.#failure = failureOf(error);
     sequencer.refuse(this.#failure);
     this.#answer(this.#failure);
   }
 }
 
-/** The reason for which changes are refused from then on. */
+/** Returns the code with which all later changes are rejected. */
 function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
 }

@@ -1,4 +1,4 @@
-/** The journal of a log, on the one thread that loads this. */
+/** Creates the journal actor. Only the journal's thread loads this module. */
 import { join } from 'node:path';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
@@ -24,7 +24,7 @@ export function journalOn(
   memory: LogMemory,
   flight: Flight,
 ): HostedActors {
-  assert(directory !== undefined && store !== undefined, 'a log that is kept has a store');
+  assert(directory !== undefined && store !== undefined, 'an on-disk log must have a store');
   const client = clientOn({ memory, flight, thread, times });
   const path = join(directory, STORE_NAME);
   const actor = new Journal(client, new DiskFolder(directory), placeCheck(path, store));

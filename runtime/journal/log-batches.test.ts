@@ -8,8 +8,8 @@ import { LogBatches } from './log-batches.ts';
 const SEGMENT_BYTES = 4096;
 const logBatches = suite('batches of a log');
 
-logBatches('go on in the next segment, also with junk', () => {
-  // The segment has room for a batch without anything in it.
+logBatches('continue in the next segment, even for junk', () => {
+  // The current segment has space only for an empty batch.
   const roomFor = (wanted: number): number => (wanted === 0 ? BATCH_HEADER_BYTES : SEGMENT_BYTES);
   const writer = { mark: 0, roomFor } as JournalWriter;
   const batches = new LogBatches(clientOfLog(10, { entryBytesMax: 1024 }), SEGMENT_BYTES);

@@ -1,4 +1,4 @@
-/** Puts what a log holds into batches: the next decided positions, in order, for a store's file. */
+/** Collects consecutive decided positions from the log's memory into batches for the store's file. */
 import { footprintMax } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
@@ -7,23 +7,23 @@ import { Look } from '../log/look.ts';
 import { Absent, BATCH_HEADER_BYTES, BatchWriter } from './batch.ts';
 import type { JournalWriter } from './journal-writer.ts';
 
-/** Small beside a segment, and large enough that its sync costs little. */
+/** Small compared with a segment, but large enough to amortize the sync. */
 const BATCH_BYTES_MAX = 256 * 1024;
 /** Opening verifies the first batch of every segment, so that batch ends once it has this many bytes. */
 export const FIRST_BATCH_BYTES = 16 * 1024;
 
 export class LogBatches {
   readonly batch: BatchWriter;
-  /** How many of the trimmed positions the batch has. */
+  /** How many of the trims passed to collect() fit in the current batch. */
   trimmed = 0;
-  /** How many positions of all batches so far were found trimmed. */
+  /** The total number of positions that were found trimmed, over all batches. */
   trimmedPositions = 0;
-  /** The highest incarnation that has written any of it. */
+  /** The highest writer incarnation among the collected entries. */
   writtenBy = 0;
   readonly #client: LogAccess;
   readonly #look: Look;
   readonly #segmentBytes: number;
-  /** There is more, and it may need a segment of its own. */
+  /** True if the last batch ended because the next record did not fit. */
   #lacksRoom = false;
 
   constructor(client: LogAccess, segmentBytes: number) {
@@ -35,8 +35,10 @@ export class LogBatches {
   }
 
   /**
-   * What follows on the last batch of `writer`, below `end`, up to the first undecided position; `isLast`:
-   * those are junk. `trimmed`: positions that the file has, and that hold nothing any more.
+   * Fills the batch with the positions from the end of `writer` up to `end` or the first undecided
+   * position.
+   * @param isLast Record undecided positions as junk instead of stopping.
+   * @param trimmed Individually trimmed positions to record, whose entries are already in the file.
    */
   collect(writer: JournalWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
     this.#fill(writer.mark, writer.roomFor(0), end, isLast, trimmed);
@@ -76,7 +78,7 @@ export class LogBatches {
         this.#lacksRoom = true;
         return false;
       }
-      // The bytes were copied first: they are what is checked, and what is written.
+      // Validate AFTER copying, to be sure that the entry was not overwritten during the copy.
       const { writerThread } = reader;
       if (reader.confirm(address) && this.#look.isValid()) {
         this.writtenBy = Math.max(this.writtenBy, writerThread);

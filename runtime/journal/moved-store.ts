@@ -1,4 +1,4 @@
-/** Marks a store that may have become a cluster's log: it is only opened together with the cluster. */
+/** The marker file of a store that may have migrated to etcd. Such a store opens only with its cluster. */
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
@@ -11,16 +11,16 @@ const NEW_NAME = `${NAME}.new`;
 interface Move {
   readonly name: string;
   readonly prefix: string;
-  /** The cluster certainly has it. */
+  /** True once the migration is known to be complete. */
   readonly isOver?: boolean;
 }
 
-/** A move of the store in a directory, which this process has open. */
+/** Tracks the migration of a store that this process has open. */
 export class StoreMove {
   readonly #directory: string;
   readonly #move: Move;
 
-  /** Throws if the store may be the log of another prefix. */
+  /** Throws ERR_INVALID_ARGUMENT if the store may already have migrated to another prefix. */
   constructor(directory: string, prefix: string) {
     const earlier = readMove(new DiskFolder(directory));
     if (earlier !== undefined && earlier.prefix !== prefix) {
@@ -32,7 +32,7 @@ export class StoreMove {
     this.#move = earlier ?? { name: randomUUID(), prefix };
   }
 
-  /** Of the copy: the same as long as it may be the log. */
+  /** The unique name of the copy in etcd. It stays the same for as long as that copy may be the log. */
   get name(): string {
     return this.#move.name;
   }
@@ -41,7 +41,7 @@ export class StoreMove {
     return this.#move.isOver === true;
   }
 
-  /** BEFORE the copy may become the log. */
+  /** Writes the marker. Call it BEFORE the copy can become the cluster's log. */
   begin(): void {
     try {
       writeMove(this.#directory, this.#move);
@@ -50,7 +50,7 @@ export class StoreMove {
     }
   }
 
-  /** The copy is not the log, and never will be. If the disk refuses, the cluster says so the next time. */
+  /** Removes the marker of an abandoned copy. Disk errors are ignored: the next open() asks the cluster. */
   cancel(): void {
     const folder = new DiskFolder(this.#directory);
     unlessRefused(() => {
@@ -59,7 +59,7 @@ export class StoreMove {
     });
   }
 
-  /** AFTER the copy has become the log. If the disk refuses, the cluster says so the next time. */
+  /** Records that the copy HAS become the log. Disk errors are ignored: the next open() asks the cluster. */
   finish(): void {
     unlessRefused(() => writeMove(this.#directory, { ...this.#move, isOver: true }));
   }

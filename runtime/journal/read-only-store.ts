@@ -1,4 +1,4 @@
-/** Reads a store without locking it: checkAlone() notices a process that opens it meanwhile. */
+/** Reads a store without locking it. checkAlone() detects whether another process opened it meanwhile. */
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -44,7 +44,7 @@ export class ReadOnlyStore implements Disposable {
   #contents: JournalContents | undefined;
   #memory: LogMemory | undefined;
 
-  /** Reads the shape, also of a store that is open elsewhere. ERR_INVALID_ARGUMENT if there is no store. */
+  /** Reads the header, even if the store is in use. Throws ERR_INVALID_ARGUMENT if there is no store. */
   constructor(directory: string, options: ReadOptions = {}) {
     this.#options = options;
     this.directory = resolve(directory);
@@ -61,7 +61,9 @@ export class ReadOnlyStore implements Disposable {
     }
   }
 
-  /** Rejects with ERR_LOCKED if the store has been open meanwhile: then what was read is void. */
+  /**
+   * Rejects with ERR_LOCKED if the store is open or was written since construction. Discard what was read.
+   */
   async checkAlone(): Promise<void> {
     const holder = await holderOf(this.directory);
     if (holder !== undefined) throw lockedBy(holder, this.directory);
@@ -70,13 +72,13 @@ export class ReadOnlyStore implements Disposable {
     throw new TangoError('ERR_LOCKED', `${text}: directory=${this.directory}`);
   }
 
-  /** Where in the file the last batch ends; undefined: there is none. */
+  /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
   placeOf({ segments, offset }: JournalEnd): number | undefined {
     const last = segments.at(-1);
     return last && placeOf(last.index, this.shape.segmentBytes) + offset;
   }
 
-  /** Opens a window on the store, in a log that no other thread knows yet. Throws ERR_CORRUPT. */
+  /** Initializes a log from the store. No other thread may have the log's memory yet. Throws ERR_CORRUPT. */
   fill(memory: LogMemory): undefined {
     const reader = new JournalReader(
       { ...NO_WRITES, ...this.#counted(this.#file) },
@@ -91,7 +93,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   get contents(): JournalContents {
-    assert(this.#contents !== undefined, 'a log was filled');
+    assert(this.#contents !== undefined, 'fill() must be called first');
     return this.#contents;
   }
 
@@ -118,7 +120,7 @@ export class ReadOnlyStore implements Disposable {
 }
 
 function refuse(): never {
-  throw new Error('a read-only store is only read');
+  throw new Error('a read-only store cannot be written');
 }
 
 function toRead(directory: string): JournalFile {

@@ -1,7 +1,7 @@
 /**
- * Where the positions of one segment are. The index is built by reading and verifying the segment's batches
- * in order, as far as a reader has asked. It divides them into pages with a checksum each, so that a later
- * read of one entry loads and verifies a few KiB instead of its whole batch.
+ * Maps the positions of one segment to file offsets. The index is built lazily, by reading and verifying
+ * the segment's batches in order. It divides them into pages with a checksum each, so that a later read of
+ * one entry loads and verifies a few KiB instead of the whole batch.
  */
 import { crc32 } from 'node:zlib';
 import { countOf } from '../objects/values/count-of.ts';
@@ -17,19 +17,19 @@ import { displacementOf, placeOf } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 const PAGE_BYTES = 8 * 1024;
-/** Small batches are read many at a time. */
+/** The minimum read size, so that one read covers many small batches. */
 const READ_AHEAD_BYTES = 64 * 1024;
 
 export type FileShape = Pick<StoreShape, 'id' | 'segmentBytes' | 'backpointers'>;
 
-/** Whole records, and the batch headers between them. Offsets count from the start of the file. */
+/** A range of whole records, including any batch headers between them. Offsets are file offsets. */
 export interface Page {
   readonly first: number;
   readonly start: number;
   end: number;
-  /** Where the first batch header in or after the page begins. */
+  /** The offset of the first batch header in or after the page. */
   readonly nextHeader: number;
-  /** undefined: the records of its batch are damaged. */
+  /** Undefined if the records of the page's batch are damaged. */
   checksum: number | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface Page {
 export class BatchLoader {
   reader!: BatchReader;
   bytes: Uint8Array = new Uint8Array(0);
-  /** Of the segment that is being read: see displacementOf(). */
+  /** The displacement of the segment being read. See displacementOf(). */
   displacement = 0;
   readonly #file: ReadableFile;
   readonly #shape: FileShape;
@@ -56,7 +56,7 @@ export class BatchLoader {
     this.#end = 0;
   }
 
-  /** The first header of the segment at `place`, if it is intact. Sets `displacement`. */
+  /** Returns the first header of the segment at `place`, if it is valid, and sets `displacement`. */
   firstHeaderAt(place: number): FoundBatch | undefined {
     const at = this.load(place, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES);
     if (at < 0) return undefined;
@@ -64,13 +64,15 @@ export class BatchLoader {
     return this.headerAt(place);
   }
 
-  /** The batch at `place`, if it has an intact header. Does not load its records. */
+  /** Returns the batch header at `place`, if it is valid. Does not load the records. */
   headerAt(place: number): FoundBatch | undefined {
     const at = this.load(place, BATCH_HEADER_BYTES);
     return at < 0 ? undefined : this.reader.headerAt(at, this.#shape.segmentBytes);
   }
 
-  /** Returns the offset in `bytes` of the file's bytes from `place` on; -1 if the file is too short. */
+  /**
+   * Loads `length` bytes from `place` and returns their offset in `bytes`, or -1 if the file is too short.
+   */
   load(place: number, length: number, readAhead = READ_AHEAD_BYTES): number {
     if (place < this.#start || place + length > this.#end) {
       if (length > this.bytes.length) this.#allocate(length);
@@ -90,13 +92,13 @@ export class BatchLoader {
 }
 
 export class SegmentIndex {
-  /** Of the segment's first batch. */
+  /** The first position of the segment's first batch. */
   readonly first: number;
   readonly number: number;
   readonly index: number;
   /** The first position that is not indexed. */
   end: number;
-  /** Where the batch with that position has to begin. */
+  /** The file offset of the next batch to index. */
   #place: number;
   #trimmed: number[] = [];
   #pages: Page[] = [];
@@ -124,31 +126,33 @@ export class SegmentIndex {
     return this.#last?.number ?? this.number - 1;
   }
 
-  /** The page with `position`, which is at least `first`; undefined if no batch of the segment has it. */
+  /**
+   * Returns the page that contains `position` (at least `first`), or undefined if the segment ends earlier.
+   */
   pageOf(position: number, loader: BatchLoader): Page | undefined {
     loader.invalidate();
     while (this.end <= position) if (!this.tryExtend(loader)) return undefined;
     return this.#pages[countOf(this.#pages, ({ first }) => first <= position) - 1];
   }
 
-  /** The first position from `position` on that an indexed batch has lost; undefined: there is none. */
+  /** Returns the first position of the first damaged batch at or after `position`, if one is indexed. */
   firstDamaged(position: number): number | undefined {
     return this.#pages.find(({ first, checksum }) => checksum === undefined && first >= position)
       ?.first;
   }
 
-  /** The offset of the damage that keeps `position` from being read. */
+  /** Returns the file offset of the damage that prevents reading `position`. */
   damageNear(position: number): number {
     const page = this.#pages[countOf(this.#pages, ({ first }) => first <= position) - 1];
     return position < this.end ? page.start : this.#place;
   }
 
-  /** The positions that the batches indexed since the last call record as trimmed one by one. */
+  /** Returns the individually trimmed positions found since the last call. */
   takeTrimmed(): number[] {
     return this.#trimmed.splice(0);
   }
 
-  /** Frees the memory of the index. It is built again when it is needed. */
+  /** Frees the index. It is rebuilt on demand. */
   clear(): void {
     this.#pages = [];
     this.#last = undefined;
@@ -183,7 +187,7 @@ export class SegmentIndex {
     return true;
   }
 
-  /** The intact batch is at offset `at` of the loader's buffer. */
+  /** Splits the valid batch at offset `at` of the loader's buffer into pages. */
   #addPages({ reader, bytes }: BatchLoader, at: number, batch: FoundBatch): void {
     const place = this.#place;
     const end = place + batch.bytes;
@@ -202,7 +206,7 @@ export class SegmentIndex {
       absent: () => {},
       trimmed: (position) => void this.#trimmed.push(position),
     };
-    // FIRST: it throws for a record of an unknown kind, and the index then stays as it is.
+    // Parse FIRST, so that the index is unchanged if a record of an unknown kind throws.
     reader.records(at, batch, taker);
     const pages = [page];
     for (const [first, start] of splits)

@@ -1,14 +1,13 @@
 /**
- * The segments of a store's file, all of one size. A segment begins with a batch, whose number tells its
- * place among the others. It is used again once all of its positions are trimmed.
+ * Allocates the fixed-size segments of a store's file. The number of a segment's first batch determines its
+ * order. A segment is reused once all its positions are trimmed.
  *
- * There is always a free one more than is needed, and each batch says how many there are. So if the end of
- * the file is cut off with whatever was in it, a batch before it tells. Only a full disk can take
- * this spare segment away.
+ * The file always has one spare segment, and every batch records the segment count. So if the end of the
+ * file is cut off, an earlier batch reveals the loss. The spare is used only when the disk is full.
  *
- * To shrink the file, a segment is copied to a lower index byte for byte. Its header checksums are still
- * seeded with its original place, which readers recover from the first header. Of two copies, the lower one
- * counts.
+ * To shrink the file, a segment is copied byte for byte to a lower index. Its header checksums are still
+ * seeded with the original offset, which readers recover from the first header. If both copies exist, the
+ * lower one is authoritative.
  */
 import { assert } from '../../shared-memory/assert.ts';
 import { BATCH_HEADER_BYTES, type BatchReader, PLACE_PERIOD } from './batch.ts';
@@ -21,11 +20,13 @@ import {
 } from './journal-folder.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
-/** That a store begins with: one to use, and one more. */
+/** A new store has one segment to write to, and the spare. */
 export const SEGMENTS_MIN = 2;
-/** Segments are moved only from indexes below this one. That keeps a damaged header from passing as moved. */
+/** Only segments below this index are moved. The bound makes it unlikely that damage resembles a move. */
 export const MOVABLE_MAX = 2 ** 18;
-/** Linux caches a longer write in larger pages, and each later sync of one takes a tenth longer. */
+/**
+ * The size of bulk writes. Linux caches longer writes in larger pages, which makes later syncs 10% slower.
+ */
 const SLICE_BYTES = 16 * 1024;
 
 export interface Segment {
@@ -36,7 +37,7 @@ export interface Segment {
 export class Segments {
   readonly #file: JournalFile;
   readonly #bytes: number;
-  /** In the order of their positions; the last one is written to. */
+  /** The segments in use, in position order. The last one is being written. */
   readonly #used: Segment[];
   #count: number;
 
@@ -60,7 +61,7 @@ export class Segments {
     return this.#used.length;
   }
 
-  /** The highest index that is in use; -1: none is. */
+  /** The highest index in use, or -1 if no segment is in use. */
   get highest(): number {
     return this.#used.reduce((highest, { index }) => Math.max(highest, index), -1);
   }
@@ -70,20 +71,21 @@ export class Segments {
     return this.#used.length > 1 && this.#used[1].first <= trimMark;
   }
 
-  /** Of the one that is written to; undefined: there is none yet. */
+  /** The index of the segment being written, or undefined if there is none yet. */
   get index(): number | undefined {
     return this.#used.at(-1)?.index;
   }
 
-  /** Everything below `position` is trimmed, and that is on the disk. */
+  /** Frees the segments that lie entirely below `position`. That trim must already be durable. */
   trimmedTo(position: number): void {
     while (this.isFreedBy(position)) this.#used.shift();
   }
 
   /**
-   * Goes on to a free one, for positions from `first` on. If it throws, nothing has changed. `trimMark`: what
-   * the first batch there says. So the last free one is taken if that batch frees another, or if the
-   * disk is full and the batch `mayUseSpare`.
+   * Switches to a free segment for the positions from `first` on, growing the file to keep a spare. If it
+   * throws, the segments in use are unchanged. The last free segment is used only if its first batch frees
+   * another segment, or if the disk is full and `mayUseSpare` is set.
+   * @param trimMark The trim mark that the first batch of the new segment will record.
    */
   next(first: number, trimMark: number, mayUseSpare = false): void {
     const ends = this.#used.map((_, i) => this.#used[i + 1]?.first ?? first);
@@ -99,18 +101,18 @@ export class Segments {
   }
 
   /**
-   * Copies the highest segment in use to the lowest free index. If it throws, the file has to be read again
-   * before the next write: the copy may count already.
+   * Copies the highest segment in use to the lowest free index. If it throws, the file must be read again
+   * before the next write, because the copy may already be valid.
    */
   moveHighest(): void {
     const [from, to] = [this.highest, this.#lowestFree()];
-    assert(to < from && from !== this.index, 'a finished segment is moved down');
+    assert(to < from && from !== this.index, 'only a complete segment is moved, and only to a lower index');
     const file = this.#file;
     const bytes = new Uint8Array(this.#bytes);
     const count = file.read(bytes, placeOf(from, this.#bytes));
     assert(count === bytes.length, 'the file has the whole segment');
     const place = placeOf(to, this.#bytes);
-    // FIRST: the old header may be that of a torn batch with the same records, which the copy would complete.
+    // Erase the old header FIRST. It may belong to a torn batch that the copied records would complete.
     writeBlank(file, place, BATCH_HEADER_BYTES);
     file.sync();
     for (let at = BATCH_HEADER_BYTES; at < bytes.length; ) {
@@ -118,7 +120,7 @@ export class Segments {
       writeWhole(file, bytes.subarray(at, end), place + at);
       at = end;
     }
-    // BEFORE the header, which makes the copy count.
+    // Sync the body BEFORE writing the header, which makes the copy valid.
     file.sync();
     writeWhole(file, bytes.subarray(0, BATCH_HEADER_BYTES), place);
     file.sync();
@@ -126,9 +128,7 @@ export class Segments {
     this.#used[moved] = { index: to, first: this.#used[moved].first };
   }
 
-  /**
-   * Gives up the free segments from index `count` on. The file keeps them until a batch has the new count.
-   */
+  /** Drops the free segments from index `count` on. The file is truncated after a batch records the count. */
   dropFrom(count: number): void {
     assert(count > this.highest && count >= SEGMENTS_MIN, 'only free segments are dropped');
     this.#count = Math.min(this.#count, count);
@@ -144,7 +144,7 @@ export class Segments {
   /** Adds a free segment to the file. If it throws, the number of segments is unchanged. */
   grow(): void {
     writeBlank(this.#file, placeOf(this.#count, this.#bytes), this.#bytes);
-    // BEFORE a batch says that it is there.
+    // Sync BEFORE any batch records the new segment count.
     this.#file.sync();
     this.#count++;
   }
@@ -155,8 +155,8 @@ export function placeOf(index: number, segmentBytes: number): number {
 }
 
 /**
- * How far the segment at `place` was moved down, in bytes, according to its first header at offset `at` of
- * `reader`. 0 if it was not moved, or has no valid header.
+ * Returns how many bytes the segment at `place` was moved down, according to its first header at offset
+ * `at` of `reader`. Returns 0 if the segment was not moved or has no valid header.
  */
 export function displacementOf(
   reader: BatchReader,
@@ -173,12 +173,12 @@ export function displacementOf(
   return 0;
 }
 
-/** Whole ones: the process may have ended while the file grew. */
+/** Counts the whole segments in the file. A crash during growth may leave a partial one. */
 export function segmentsIn(file: ReadableFile, segmentBytes: number): number {
   return Math.max(0, Math.floor((file.size() - SHAPE_BYTES) / segmentBytes));
 }
 
-/** A full disk is found before it holds half a batch, and later syncs need not write where blocks are. */
+/** Preallocates by writing zeros, so a full disk is detected early and later syncs write no metadata. */
 export function writeBlank(file: JournalFile, place: number, bytes: number): void {
   const blank = new Uint8Array(Math.min(SLICE_BYTES, bytes));
   for (let done = 0; done < bytes; done += blank.length) {

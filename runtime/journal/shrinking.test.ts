@@ -1,4 +1,4 @@
-/** A store's file shrinks, and no crash or failure on the way loses anything. */
+/** Tests that a store's file shrinks, and that no crash or failure during shrinking loses data. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
@@ -45,7 +45,7 @@ function mostlyFree(random: Random): Store {
   return store;
 }
 
-/** Other batches are written between the steps. */
+/** Shrinks the file, with random batches written between the steps. */
 function shrink({ life, model }: Store, random: Random): void {
   const writeEmpty = (beginsSegment: boolean): void => {
     const batch = new BatchWriter(BATCH_HEADER_BYTES);
@@ -59,9 +59,7 @@ function shrink({ life, model }: Store, random: Random): void {
   }
 }
 
-/**
- * Opens the disk, which compares it with the model. Then shrinks it, reuses its segments, and crashes again.
- */
+/** Opens and verifies the store, shrinks it or reuses its segments, then crashes and verifies again. */
 function recover(disk: SimulatedDisk, model: StoreModel, random: Random): void {
   const store = opened(disk, model.copy());
   if (random.chance(0.5)) shrink(store, random);

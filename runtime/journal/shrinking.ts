@@ -1,37 +1,37 @@
 /**
- * Returns the free segments of a store's file to the file system, in steps between which the journal writes:
+ * Returns the free segments of a store's file to the file system. The journal continues between the steps:
  *
- *   continue in a low segment ──▶ move high segments down ──▶ a batch with the new count ──▶ truncate
+ *   switch to a low segment ──▶ move high segments down ──▶ write a batch with the new count ──▶ truncate
  *
- * The file is a valid store after every call to the disk (segments.ts).
+ * The file is a valid store after every disk call (segments.ts).
  */
 import type { JournalWriter } from './journal-writer.ts';
 import { MOVABLE_MAX, type Segments } from './segments.ts';
 
-/** The free segments that stay: the spare, and one to continue in. */
+/** The free segments to retain: the spare, and the next one to be written. */
 const FREE_KEPT = 2;
 /** A file with at most this many free segments does not shrink. */
 const FREE_TOLERATED = 4;
-/** How long most of the file has to be free before it shrinks. Multiplied whenever that proves premature. */
+/** How long the file must be mostly free before it shrinks. The delay grows after each premature shrink. */
 const [DELAY_MS_MIN, DELAY_MS_MAX, DELAY_FACTOR] = [1000, 3_600_000, 4];
-/** Between two checkpoints, a steady workload does not leave so small a share of the file in use. */
+/** Below this share in use, the file shrinks without the longer delay. A steady workload stays above it. */
 const NEARLY_EMPTY_SHARE = 1 / 8;
 
 type SegmentCounts = Pick<Segments, 'count' | 'usedCount'>;
 
 export interface ShrinkCalls {
-  /** Writes and syncs a batch without positions. `beginsSegment`: see JournalWriter.write(). */
+  /** Writes and syncs a batch without positions. See JournalWriter.write() for `beginsSegment`. */
   writeEmpty(beginsSegment: boolean): void;
   /** Runs a call that waits for the disk. */
   blocking(call: () => void): void;
 }
 
-/** Whether more than half of the file, and more than a few segments, are free. */
+/** Returns true if more than half of the segments, and more than FREE_TOLERATED, are free. */
 export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
   return count - usedCount > Math.max(usedCount, FREE_TOLERATED) && count <= MOVABLE_MAX;
 }
 
-/** Takes the next step, and returns whether it was the last. If it throws, the file has to be read again. */
+/** Runs the next step and returns true if it was the last. If it throws, the file must be read again. */
 export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
   const { segments } = writer;
   const count = segments.usedCount + FREE_KEPT;
@@ -56,9 +56,9 @@ export class ShrinkSchedule {
   isUnderWay = false;
   #delayMs = DELAY_MS_MIN;
   #hasFailed = false;
-  /** Since when the file has been worth shrinking; undefined: it is not. */
+  /** The time since which the file has been worth shrinking, or undefined if it is not. */
   #sinceMs: number | undefined;
-  /** The number of segments at which the last shrinking counts as premature. */
+  /** If the file regrows to this many segments, the last shrink was premature. */
   #regrownCount = Number.POSITIVE_INFINITY;
 
   /** Call at each step of the journal. Returns whether to call shrinkStep(). */

@@ -1,4 +1,4 @@
-/** The directory of a store, taken by this process alone. */
+/** Creates and locks the directory of a store, and converts system errors to TangoErrors. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
@@ -19,7 +19,7 @@ export function hasStore(directory: string): boolean {
   return existsSync(join(directory, STORE_NAME));
 }
 
-/** Makes the directory if need be, and locks it: ERR_LOCKED, ERR_INVALID_ARGUMENT, ERR_DISK_FULL. */
+/** Creates and locks a directory. Rejects with ERR_LOCKED, ERR_INVALID_ARGUMENT or ERR_DISK_FULL. */
 export async function takeDirectory(directory: string, use: DirectoryUse): Promise<StoreDirectory> {
   const path = resolve(directory);
   loadLocks();

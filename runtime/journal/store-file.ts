@@ -1,4 +1,4 @@
-/** The one file of a store: how it is created and opened. */
+/** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { JournalFile, JournalFolder } from './journal-folder.ts';
 import { writeWhole } from './journal-folder.ts';
 import { SEGMENTS_MIN, writeBlank } from './segments.ts';
@@ -12,19 +12,19 @@ export interface StoreFile {
   readonly shape: StoreShape;
 }
 
-/** undefined: the folder has no store. Throws ERR_CORRUPT, ERR_UNSUPPORTED. */
+/** Opens the store, or returns undefined if the folder has none. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
 export function openStore(folder: JournalFolder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
   return orClose(file, undefined, () => {
     const { shape } = readHeader(file, STORE_NAME);
-    // The process that created it may have ended before its name was on the disk.
+    // Its creator may have crashed before the directory entry was durable.
     folder.sync();
     return { file, shape };
   });
 }
 
-/** An empty store without a name: opening finds nothing, or the store that was there before. */
+/** Creates an empty store under the temporary name. openStore() does not see it until nameStore(). */
 export function beginStore(folder: JournalFolder, shape: StoreShape): StoreFile {
   const file = folder.create(NEW_NAME);
   return orClose(file, folder, () => {
@@ -35,7 +35,7 @@ export function beginStore(folder: JournalFolder, shape: StoreShape): StoreFile 
   });
 }
 
-/** AFTER all that it holds was synced. Takes the place of the store that was there. */
+/** Renames the new store into place, replacing any existing store. Call it AFTER syncing its contents. */
 export function nameStore(folder: JournalFolder): void {
   folder.rename(NEW_NAME, STORE_NAME);
   folder.sync();
@@ -45,7 +45,9 @@ export function removeUnnamed(folder: JournalFolder): void {
   folder.remove(NEW_NAME);
 }
 
-/** Closes the file if `use` fails. Removes the unfinished store in `folder`: it may have filled the disk. */
+/**
+ * Runs `use`. On failure, closes the file and removes the unfinished store, which may have filled the disk.
+ */
 function orClose<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
   try {
     return use();
@@ -54,7 +56,7 @@ function orClose<T>(file: JournalFile, folder: JournalFolder | undefined, use: (
       try {
         clean();
       } catch {
-        // The first error counts. The next process that opens the directory cleans up again.
+        // Report the original error. The next open() repeats the cleanup.
       }
     }
     throw error;

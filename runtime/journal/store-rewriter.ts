@@ -1,4 +1,4 @@
-/** Copies a store into a new file, for a log with larger sizes. */
+/** Copies a store into a new file, when a log is reopened with larger sizes. */
 import { type Absent, BatchWriter } from './batch.ts';
 import type { JournalContents, JournalTaker } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
@@ -35,15 +35,15 @@ export class StoreRewriter implements JournalTaker {
 
   trimmed(position: number): void {
     const writer = this.#writer;
-    // Its entry was in a segment that is not needed any more.
+    // Nothing was copied yet, so the trimmed entry was in a segment that is no longer needed.
     if (writer === undefined) return;
-    // Only what earlier batches have can be named.
+    // A trim record can refer only to a position in an earlier batch.
     if (position >= writer.mark) this.#write(writer);
     this.#hasNoTrims = false;
     this.#add(position, () => this.#batch.addTrimmed(writer.mark - position));
   }
 
-  /** AFTER the last record. */
+  /** Writes the final batch. Call it AFTER the last record. */
   end({ end, threads, window }: JournalContents): void {
     this.#write(this.#begun(end.mark), { threads, window });
   }

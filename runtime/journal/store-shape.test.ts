@@ -31,7 +31,7 @@ function fileOn(disk: SimulatedDisk): JournalFile {
   return disk.open(STORE_NAME) as JournalFile;
 }
 
-/** The store opens, and the next upgrade completes. */
+/** Checks that the store opens and that the next upgrade completes. */
 function checkRecovers(disk: SimulatedDisk): void {
   const file = fileOn(disk);
   assert.equal(readHeader(file, STORE_NAME).shape, SHAPE);
@@ -41,7 +41,7 @@ function checkRecovers(disk: SimulatedDisk): void {
   }
 }
 
-storeShape('an upgrade is on the disk when it returns, and changes only the number', () => {
+storeShape('an upgrade is durable when it returns, and changes only the format number', () => {
   const disk = diskWith(headerOf(1));
   assert.is(readHeader(fileOn(disk), STORE_NAME).format, 1);
   checkRecovers(disk);
@@ -76,14 +76,14 @@ storeShape('a store opens after any call of an upgrade has failed', () => {
   assert.ok(failures >= 4, 'a write and a sync have failed with each code');
 });
 
-storeShape('damage beside an interrupted upgrade is still found', () => {
+storeShape('damage is still detected after an interrupted upgrade', () => {
   const torn = headerOf(1);
   torn[12] = FORMAT;
   torn[30] ^= 1;
   assert.throws(() => readHeader(fileOn(diskWith(torn)), STORE_NAME), /the store is damaged/);
 });
 
-storeShape('a later format is refused', () => {
+storeShape('a later format is rejected', () => {
   const file = fileOn(diskWith(headerOf(FORMAT + 1)));
   assert.throws(() => readHeader(file, STORE_NAME), /a later version of tangolog/);
 });

@@ -1,15 +1,15 @@
 /**
- * The first block of a store's file: what shapes all that follows, for programs and for people
- * (docs/reference/format.md).
+ * The header block of a store's file. It holds the format number and the store's shape, that is, the
+ * parameters that determine the layout of the rest of the file (docs/reference/format.md).
  *
  *    0 +---------------------------------------------------------------+
  *      | "tangolog"                                                    |
- *    8 | checksum of all that follows                                  |
- *   12 | format                                                        |
- *   16 | the shape, as JSON, and line ends                             |
+ *    8 | checksum of the rest of the block                             |
+ *   12 | format number                                                 |
+ *   16 | the shape as JSON, padded with newlines                       |
  * 4096 +---------------------------------------------------------------+
  *
- * Every later format has this block as well, so that it is told from a damaged one.
+ * Every future format keeps this block, so that a newer store can be distinguished from a damaged one.
  */
 
 import { crc32 } from 'node:zlib';
@@ -23,20 +23,20 @@ import { type JournalFile, writeWhole } from './journal-folder.ts';
 /** The format that this version writes. It reads all earlier formats as well. */
 export const FORMAT = 2;
 export const SHAPE_BYTES = 4096;
-/** Of the ids of stores. */
+/** Store ids are below this value. */
 export const ID_END = 2 ** 32;
 const MAGIC = Buffer.from('tangolog');
 const CHECKSUM_AT = 8;
 const FORMAT_AT = 12;
 const TEXT_AT = 16;
-/** Opening reads at least two of them, and a batch may leave a part of each empty. */
+/** Segments are bounded because opening reads at least two, and the end of each may stay unused. */
 const SEGMENT_BYTES_MAX = 2 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 64 * 1024;
-/** A store with a small limit has at least this many, since a part of the first and of the last is unused. */
+/** A small limit is divided into about this many segments, since the first and last are partly unused. */
 const SEGMENTS = 32;
 
 export interface StoreShape {
-  /** Of this store alone: seeds its checksums. */
+  /** A random id that seeds the store's checksums. */
   readonly id: number;
   readonly segmentBytes: number;
   readonly backpointers: number;
@@ -76,8 +76,8 @@ export function shapeOf(sizes: LogSizes, id: number): StoreShape {
 export { limitOf };
 
 /**
- * The sizes that a store needs once it is opened with `sizes`, or undefined if its `shape` is large enough.
- * No size shrinks: the store may hold more than a smaller log could.
+ * Returns the sizes that the store needs when it is opened with `sizes`, or undefined if `shape` is large
+ * enough. No size ever decreases, because the store may hold more than a smaller log could.
  */
 export function grownSizes(shape: StoreShape, sizes: LogSizes): LogSizes | undefined {
   const chainsOf = (one: StoreShape | LogSizes): number => one.storageUnits / one.replicas;
@@ -98,7 +98,7 @@ export function encodeShape(shape: StoreShape): Uint8Array {
   return withFormat(block, FORMAT);
 }
 
-/** Throws ERR_UNSUPPORTED for a later format, ERR_CORRUPT for what is no store, or is damaged. */
+/** Reads the header. Throws ERR_UNSUPPORTED for a later format, ERR_CORRUPT for a foreign or damaged file. */
 export function readHeader(file: Pick<JournalFile, 'read'>, name: string): StoreHeader {
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
@@ -117,9 +117,9 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
 }
 
 /**
- * Sets the store's format to the current one, so that earlier versions refuse it. Overwrites eight bytes of
- * the first sector, and so needs no free space. The write is repeated for a store that already has the
- * format: after a failed sync or a killed process, the number may be in the system's cache only.
+ * Sets the store's format to the current one, so that earlier versions reject it. It overwrites eight bytes
+ * of the first sector and needs no free space. The write is repeated even if the format is current, because
+ * after a failed sync or a killed process the number may exist only in the page cache.
  */
 export function upgradeFormat(file: JournalFile): void {
   const block = Buffer.alloc(SHAPE_BYTES);
@@ -128,7 +128,7 @@ export function upgradeFormat(file: JournalFile): void {
   file.sync();
 }
 
-/** undefined: the block is damaged. A block whose upgrade was interrupted still has the earlier format. */
+/** Returns the format, or undefined if the block is damaged. An interrupted upgrade gives the old format. */
 function formatOf(block: Buffer): number | undefined {
   const isIntact = crc32(block.subarray(FORMAT_AT)) === block.readUInt32LE(CHECKSUM_AT);
   if (isIntact) return block.readUInt32LE(FORMAT_AT);
@@ -140,7 +140,7 @@ function formatOf(block: Buffer): number | undefined {
   return undefined;
 }
 
-/** A copy of the block with that format, and the matching checksum. */
+/** Returns a copy of the block with the given format and a matching checksum. */
 function withFormat(block: Buffer, format: number): Buffer {
   const copy = Buffer.from(block);
   copy.writeUInt32LE(format, FORMAT_AT);

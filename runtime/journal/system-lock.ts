@@ -1,24 +1,29 @@
-/** Locks of the system on open files: gone with the process, exclusive between its threads, not inherited. */
+/**
+ * Operating system locks on open files. A lock is released when its process exits, also excludes other
+ * threads of the same process, and is not inherited by child processes.
+ */
 import { type FileHandle, open } from 'node:fs/promises';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { refuseDeno } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
-/** The native part of the package. Each call throws the system's error, with its code. */
+/** The native addon of `fs-native-extensions`. Each call throws a system error with a `code`. */
 interface SystemLocks {
   tryLock(fd: number, offset: number, length: number, isExclusive: boolean): void;
   unlock(fd: number, offset: number, length: number): void;
 }
 
-/** Windows keeps others from reading locked bytes: there, one far beyond the end. macOS locks whole files. */
+/** Windows blocks reads of locked bytes, so lock a byte far past the end. Elsewhere, lock the whole file. */
 const [OFFSET, LENGTH] = process.platform === 'win32' ? [2 ** 40, 1] : [0, 0];
-/** What systems answer if another has the lock. */
+/** The error codes that mean that the lock is already held. */
 const TAKEN = ['EAGAIN', 'EACCES', 'EBUSY'];
 
-/** Locked files. The system would close one, and end its lock, once nothing refers to it any more. */
+/** Keeps locked files reachable. Garbage collection would close a FileHandle and release its lock. */
 const held = new Set<FileHandle>();
 
-/** False if another has the lock. A locked file stays open until unlock(). ERR_UNSUPPORTED: no locks. */
+/**
+ * Locks a file, or returns false if it is already locked. Throws ERR_UNSUPPORTED if locks are unavailable.
+ */
 export function tryLock(file: FileHandle, isExclusive = true): boolean {
   const locks = loadLocks();
   try {
@@ -40,12 +45,12 @@ export function dropLock(file: FileHandle): void {
 
 /** Unlocks and closes the file. */
 export async function unlock(file: FileHandle): Promise<void> {
-  // A process that is being started at this moment has the file as well, and would prolong its lock.
+  // Unlock explicitly: a child that is being spawned shares the descriptor and would prolong the lock.
   dropLock(file);
   await file.close();
 }
 
-/** Whether another has locked the file exclusively; false if there is no file. Needs no right to write. */
+/** Resolves to true if the file exists and is locked exclusively. Needs no write permission. */
 export async function isLocked(path: string): Promise<boolean> {
   const file = await open(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return undefined;
@@ -59,13 +64,13 @@ export async function isLocked(path: string): Promise<boolean> {
   }
 }
 
-/** Loads the native part without its package, which looks elsewhere on Alpine. Throws ERR_UNSUPPORTED. */
+/** Loads the addon directly, because its package searches another path on Alpine. Throws ERR_UNSUPPORTED. */
 export function loadLocks(): SystemLocks {
-  // Deno loads it, and ends the process at the first call: `undefined symbol: uv_get_osfhandle`.
+  // Deno loads the addon, but crashes at the first call: `undefined symbol: uv_get_osfhandle`.
   refuseDeno('a log in a directory', 'Deno cannot run the addon that locks it');
   const { platform, arch } = process;
   const path = `fs-native-extensions/prebuilds/${platform}-${arch}/fs-native-extensions.node`;
-  // If all of the package is missing, the reason is a bundler and not the platform.
+  // Check the package first: if it is missing entirely, the cause is a bundler and not the platform.
   requirePackage('fs-native-extensions/package.json');
   try {
     return requirePackage(path) as SystemLocks;

@@ -1,5 +1,6 @@
 /**
- * On disk, the storage units hold only the newest positions of the log (protocol.md#window).
+ * The memory window. For an on-disk log, the storage units hold only the newest positions, and older
+ * positions are read from the file (protocol.md#window).
  *
  *   ── trimmed ──┬── in the file ──┬── in both ──┬── in memory ──┬──▶
  *            trim mark        window mark   durable mark        tail
@@ -13,18 +14,17 @@ import type { LogAccess } from '../log/log-access.ts';
 import type { JournalContents } from './journal-reader.ts';
 import type { StoreFile } from './store-file.ts';
 
-/**
- * What stays in memory although it is durable, so that threads that are slightly behind do not read the file.
- */
+/** How many of the newest bytes stay in memory, so that slightly lagging threads need not read the file. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
-/** The same as a share of the slots, for entries that are very small. */
+/** The window is also limited to this share of the slots, which matters if entries are very small. */
 const WINDOW_SLOTS_SHARE = 1 / 8;
-/** The number of parts in which the bytes of a segment are spread over its positions. */
+/** A segment's bytes are attributed to this many evenly spaced positions. */
 const PARTS_PER_SEGMENT = 8;
 
 /**
- * Makes the log continue where a store ends, with all of the store below the window. `junk` more positions
- * become junk. No other thread knows the log yet, and its sequencer has to be built afterwards.
+ * Initializes the log to continue where a store ends, with the whole store below the window mark. The next
+ * `junk` positions become junk. No other thread may have the log yet, and the sequencer must be built
+ * afterwards.
  */
 export function openWindow(
   memory: LogMemory,
@@ -55,7 +55,7 @@ export function openWindow(
   countBytes(memory, contents);
 }
 
-/** The size of each entry is not known without reading it, so a segment's entries count as equally large. */
+/** Estimates the log's usage without reading entries, by assuming that those of a segment have equal size. */
 function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents): void {
   for (const [i, { first }] of end.segments.entries()) {
     const positions = (end.segments[i + 1]?.first ?? end.mark) - first;
@@ -67,14 +67,14 @@ function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents)
 }
 
 /**
- * Drops durable positions from the storage units, except for the newest. If this thread dies after it has
- * raised the mark, the housekeeper tells the units.
+ * Drops durable positions from the storage units, except for the newest ones. If this thread dies after it
+ * has advanced the window mark, the housekeeper notifies the units.
  */
 export function evict(client: LogAccess): void {
   const { sequencer, usage } = client.memory;
   const durable = sequencer.durableMark();
   const slots = Math.floor(client.memory.unit(0).slots.count * WINDOW_SLOTS_SHARE);
-  /** Where the window would begin if it were `times` as large. */
+  /** Returns where the window would begin if it were `times` as large. */
   const startOf = (times: number): number =>
     Math.min(
       durable,
@@ -82,7 +82,7 @@ export function evict(client: LogAccess): void {
     );
   if (startOf(2) <= sequencer.memoryMark()) return;
   const position = startOf(1);
-  // BEFORE the units: a reader that finds nothing there checks the mark again.
+  // Advance the mark BEFORE the units drop anything. A reader that misses there rechecks the mark.
   sequencer.raiseWindowMark(position);
   client.run(dropFromUnits(client, position), { done: () => {}, failed: () => {} });
 }

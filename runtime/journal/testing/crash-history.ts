@@ -1,7 +1,7 @@
 /**
- * Lives of one store, one after the other. Each ends at its own pace, at a call of the disk, or with an
- * error. Before every call the power is lost as well, in copies of the disk: each of these has to open, with
- * all that was synced.
+ * Successive runs on one store. Each run ends normally, is killed at a disk call, or fails with an error.
+ * Before every call, a power loss is also simulated on copies of the disk (crash images). Every image must
+ * open and contain all synced data.
  */
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -14,15 +14,15 @@ import { StoreModel } from './store-model.ts';
 
 const LIVES = 6;
 const WRITES_MAX = 12;
-/** As many images are all looked at; of more, as many at random. */
+/** If a call has more possible images than this, a random sample of this size is checked. */
 const IMAGES_PER_CALL = 16;
 
 class Killed extends Error {}
 
 export class CrashHistory {
-  /** How often the power was lost. */
+  /** The number of crash images checked. */
   images = 0;
-  /** In how many of these a batch was cut, and one was there that had not been synced. */
+  /** How many images had a torn batch, and how many had an intact unsynced batch. */
   readonly found = { cut: 0, unsynced: 0 };
   readonly #random: Random;
   readonly #shape: StoreShape;
@@ -86,7 +86,7 @@ export class CrashHistory {
     if (random.chance(0.2)) this.#goOn(image, life, model);
   }
 
-  /** The first time it does not come to its end. */
+  /** Kills the first recovery partway through, then recovers again. */
   #openTwice(image: SimulatedDisk, model: StoreModel): void {
     const random = this.#random;
     killAt(image, 1 + random.below(12));
@@ -94,7 +94,7 @@ export class CrashHistory {
     this.#openAfterCrash(image, model);
   }
 
-  /** Some batches more, and another loss of power. */
+  /** Writes a few more batches, then simulates another power loss. */
   #goOn(image: SimulatedDisk, life: StoreLife, model: StoreModel): void {
     const random = this.#random;
     killAt(image, 1 + random.below(8));
@@ -110,7 +110,7 @@ export class CrashHistory {
   }
 }
 
-/** Ends the process before its `call`th call from now on that changes something, if that is not 0. */
+/** Kills the process before the `call`th disk call from now, not counting reads. 0 disables the kill. */
 function killAt(disk: SimulatedDisk, call: number, before = (): void => {}): void {
   let left = call;
   disk.calls.before = (made) => {
@@ -120,7 +120,7 @@ function killAt(disk: SimulatedDisk, call: number, before = (): void => {}): voi
   };
 }
 
-/** A write that has failed may be tried again, with another batch. */
+/** Writes a random batch. If a write call fails, retries once with another batch. */
 function writeAgain(life: StoreLife, random: Random): void {
   try {
     life.writeAny(random);

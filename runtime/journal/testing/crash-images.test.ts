@@ -1,6 +1,6 @@
 /**
- * A store's file after losses of power: whatever of the last writes has reached the disk, everything that was
- * synced is there. IMAGES= has as many, SEED= repeats one history.
+ * Tests that a store contains all synced data after a power loss, whichever unsynced writes survive.
+ * IMAGES=n sets the number of crash images, and SEED=n repeats one history.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -23,7 +23,7 @@ function run(seed: number): CrashHistory {
   return history;
 }
 
-crashImages('have all that was synced, and nothing that was never written', () => {
+crashImages('contain all synced data and nothing that was never written', () => {
   if (SEED !== undefined) return void run(Number(SEED));
   let images = 0;
   const found = { cut: 0, unsynced: 0 };

@@ -17,7 +17,7 @@ const CALLS = [
 
 export type DiskCall = (typeof CALLS)[number];
 
-/** The calls that a system lets fail for such a reason; any call for one that is not here. */
+/** The calls that can fail with each error code. A code that is not listed can occur in any call. */
 const CALLS_BY_CODE: Readonly<Record<string, readonly DiskCall[]>> = {
   ENOSPC: ['create', 'rename', 'syncFolder', 'write', 'sync'],
   EDQUOT: ['create', 'rename', 'syncFolder', 'write', 'sync'],
@@ -31,36 +31,36 @@ const CALLS_BY_CODE: Readonly<Record<string, readonly DiskCall[]>> = {
 const NO_CALLS = Object.fromEntries(CALLS.map((call) => [call, 0])) as Record<DiskCall, number>;
 
 export interface DiskFault {
-  /** Such as `EIO`. */
+  /** An error code such as `EIO`. */
   readonly code: string;
-  /** Which call fails, of those that can and from now on; 1 is the next. */
+  /** Which of the eligible calls fails, counting from now. 1 is the next call. */
   readonly call: number;
-  /** Whether all such calls fail from there on, and not the one alone. */
+  /** Whether all later eligible calls fail too. */
   readonly isLasting?: boolean;
-  /** The calls that can fail. By default all that a system lets fail with this code. */
+  /** The eligible calls. Defaults to the list in CALLS_BY_CODE. */
   readonly calls?: readonly DiskCall[];
 }
 
 export class DiskCalls {
   readonly counts = { ...NO_CALLS };
-  /** How many have failed. */
+  /** The number of calls that have failed. */
   failures = 0;
   /** Files that were opened or created, and not closed. */
   openFiles = 0;
-  /** Writes take a part of what they are given if this is set, and all of it otherwise. */
+  /** If set, each write accepts only a random prefix of its bytes. */
   shortWrites: Random | undefined;
-  /** Runs before each call. The disk may be copied here; what it throws, the caller gets. */
+  /** Runs before each call. It may copy the disk. If it throws, the call throws that error. */
   before: ((call: DiskCall) => void) | undefined;
   #fault: DiskFault | undefined;
   #callsToFault = 0;
 
-  /** Takes the place of the fault before. */
+  /** Schedules a fault, replacing any earlier one. */
   fail(fault: DiskFault): void {
     this.#fault = fault;
     this.#callsToFault = fault.call;
   }
 
-  /** Every call begins here, and ends here if it fails, after `spoil`. */
+  /** Called at the start of every disk call. If the call is to fail, runs `spoil` and throws. */
   enter(call: DiskCall, spoil?: () => void): void {
     this.before?.(call);
     this.counts[call]++;

@@ -1,31 +1,31 @@
 /**
- * What the disk has of one file, and what the system's memory has over it. A sector is replaced and never
- * changed, so that copies of a file share all their sectors.
+ * One simulated file: its synced sectors, overlaid by the unsynced sectors in the page cache. Sectors are
+ * immutable, so copies of a file can share them.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 
-/** Which of `count` states is found after a crash: 0 is the one last synced, the others are later ones. */
+/** Chooses which of `count` states survives a crash. 0 is the synced state, and higher numbers are newer. */
 export type Choose = (count: number) => number;
 
-/** What a crash leaves whole: a sector, or a page of a disk that writes pages. */
+/** The unit of atomic writes: a sector, or a page on a disk that writes whole pages. */
 export type SectorBytes = 512 | 4096;
 
-/** Stand for the sectors that were never written. */
+/** Shared buffers for the sectors that were never written. */
 const ZEROS = { 512: new Uint8Array(512), 4096: new Uint8Array(4096) };
 
 interface Unsynced {
-  /** What the sector has been since it was last synced, oldest first: the system writes when it likes. */
+  /** The sector's versions since its last sync, oldest first. The kernel may write back any of them. */
   readonly versions: Uint8Array[];
-  /** A sync has failed, and none will try again. */
+  /** True after a failed sync. Later syncs skip the sector. */
   isGivenUp: boolean;
 }
 
 export class FileContents {
   readonly #sectorBytes: SectorBytes;
-  /** The sectors that a crash leaves as they are. */
+  /** The durable sectors. */
   #synced: Uint8Array[] = [];
   #unsynced = new Map<number, Unsynced>();
-  /** Of the file when it was last synced, and all that it has had since. */
+  /** The size at the last sync, followed by every later size. */
   #sizes = [0];
 
   constructor(sectorBytes: SectorBytes) {
@@ -49,7 +49,7 @@ export class FileContents {
     return length;
   }
 
-  /** Sector by sector, as the system does: after a crash the file may have any size on the way. */
+  /** Writes one sector at a time, so a crash can leave the file at any intermediate size. */
   write(bytes: Uint8Array, at: number): void {
     assertPlace(at);
     for (let done = 0; done < bytes.length; ) {
@@ -79,7 +79,7 @@ export class FileContents {
     this.#sizes = [this.size];
   }
 
-  /** A sync that fails. Linux takes such sectors for written: only writing them again helps. */
+  /** Simulates a failed sync. Linux marks the sectors as clean, so only rewriting them makes them durable. */
   giveUp(): void {
     for (const unsynced of this.#unsynced.values()) unsynced.isGivenUp = true;
   }
@@ -94,7 +94,7 @@ export class FileContents {
     return copy;
   }
 
-  /** As a crash may leave it, all of it synced. */
+  /** Returns a possible state after a crash, fully synced. */
   crashed(choose: Choose): FileContents {
     const image = new FileContents(this.#sectorBytes);
     image.#synced = this.#synced.slice();
@@ -109,7 +109,7 @@ export class FileContents {
     return image;
   }
 
-  /** In how many ways crashed() may choose. */
+  /** Returns the number of different choices that crashed() can make. */
   crashCount(): number {
     let sum = 0;
     for (const size of this.#sizes) {
@@ -122,7 +122,7 @@ export class FileContents {
     return sum;
   }
 
-  /** Turns one bit over, on the disk and in memory. */
+  /** Flips one bit, both on disk and in the cache. */
   flip(at: number, bit: number): void {
     assert(at < this.size, 'there is a byte to damage');
     const byte = new Uint8Array(1);
@@ -132,7 +132,7 @@ export class FileContents {
     this.settle();
   }
 
-  /** Cuts the file, on the disk and in memory. */
+  /** Truncates the file, both on disk and in the cache. */
   truncate(size: number): void {
     assert(size <= this.size, 'there is something to cut off');
     this.settle();
@@ -141,7 +141,7 @@ export class FileContents {
     this.#clearEnd();
   }
 
-  /** As truncate(), but the whole sectors before `size` that are unsynced stay so. */
+  /** Like truncate(), but whole unsynced sectors below `size` stay unsynced. */
   cut(size: number): void {
     const kept = [...this.#unsynced].filter(([index]) => (index + 1) * this.#sectorBytes <= size);
     for (const [index] of kept) this.#unsynced.delete(index);
@@ -149,7 +149,7 @@ export class FileContents {
     this.#unsynced = new Map(kept);
   }
 
-  /** Puts on the disk what is in memory, given up or not. */
+  /** Makes all cached sectors durable, including those of a failed sync. */
   settle(): void {
     for (const unsynced of this.#unsynced.values()) unsynced.isGivenUp = false;
     this.sync();
@@ -165,7 +165,7 @@ export class FileContents {
     this.#synced[index] = sector;
   }
 
-  /** A file that grows has zeros behind its old end, whatever the last sector held there. */
+  /** Zeroes the rest of the last sector, because a file that grows again must read as zeros there. */
   #clearEnd(): void {
     const used = this.size % this.#sectorBytes;
     const index = (this.size - used) / this.#sectorBytes;

@@ -19,7 +19,7 @@ const MISREAD = /a reader finds what was acknowledged/;
 const WRITE = 'writeWhole(this.file, bytes, place);';
 const SYNC = `${WRITE}\n        this.file.sync();`;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
-/** The first images see every mutant that images can see. */
+/** This many crash images are enough to catch every mutant that crash images can catch. */
 const FEW = { IMAGES: '4000' };
 
 export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
@@ -53,7 +53,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [FAULTS, /FAIL/],
   },
   {
-    what: 'a sync that has failed is tried again',
+    what: 'a failed sync is retried',
     file: WRITER,
     edits: [[SYNC, `${WRITE} try { this.file.sync(); } catch { this.file.sync(); }`]],
     seenBy: [
@@ -63,13 +63,13 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     ],
   },
   {
-    what: 'a prefix is trimmed before the disk has what replaces it',
+    what: 'a prefix is trimmed before its replacement is durable',
     file: 'runtime/log/chain',
     edits: [['yield* untilKept(client, client.tail());', ';']],
     seenBy: [SIMULATION, /what replaces a trimmed prefix is there/],
   },
   {
-    what: 'the next process goes on where the disk ends',
+    what: 'the next process reuses positions that were granted but not written',
     file: STORE,
     edits: [
       ['contents, contents.window);', 'contents, 0);'],
@@ -78,7 +78,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
-    what: 'positions are granted before the disk says so',
+    what: 'positions are granted before the grant window is durable',
     file: STORE,
     edits: [['writeOpened(file, shape, contents, first);', '']],
     seenBy: [SIMULATION, /no position is given twice/],
@@ -102,25 +102,25 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['runtime/journal/store-shape', /FAIL/],
   },
   {
-    what: 'results are told before the disk has them',
+    what: 'results are acknowledged before they are durable',
     file: 'runtime/log/durable-results',
     edits: [['when(end) {', 'when(end) { return end(undefined);']],
     seenBy: [SIMULATION, /what was told is there/],
   },
   {
-    what: 'a lock is told before its release is on disk',
+    what: 'a lock is granted before its release is on disk',
     file: 'runtime/objects/views',
     edits: [['kept?.told(result) ?? result', 'result']],
     seenBy: [RESULTS, /the release is on the disk/, { CASE: 'next holder' }],
   },
   {
-    what: 'until() tells what it has found before that is on disk',
+    what: 'until() resolves before its result is on disk',
     file: 'runtime/objects/views',
     edits: [['this.link.kept?.told(found) ?? found', 'found']],
     seenBy: [RESULTS, /what was found is on the disk/, { CASE: 'until() ends' }],
   },
   {
-    what: 'what is written after the end of a log counts as kept',
+    what: 'an entry written after the log is closed counts as durable',
     file: JOURNAL,
     edits: [
       NO_FILL,
@@ -153,19 +153,19 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [BACKUPS, /FAIL/, { CASE: 'single entry' }],
   },
   {
-    what: 'the journal takes the pen from a caller that writes',
+    what: 'the journal takes the write lock from a caller that is writing',
     file: JOURNAL,
     edits: [['(holder > 0 && mayWrite(holder))', 'false']],
     seenBy: [SIMULATION, LOST, { FIRST_SEED: '54' }],
   },
   {
-    what: 'the journal goes on from its own end after a caller has died',
+    what: 'the journal does not reread the file after a caller has died',
     file: JOURNAL,
     edits: [['holder !== Pen.JOURNAL', 'false']],
     seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
-    what: 'a caller keeps the end of the file to itself',
+    what: 'a caller does not publish the new end of the file',
     file: CALLER,
     edits: [['step.handOver();', '']],
     seenBy: [SIMULATION, LOST],
@@ -177,7 +177,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [SIMULATION, LOST, { FIRST_SEED: '9' }],
   },
   {
-    what: 'junk does not go on in the next segment',
+    what: 'a run of junk does not continue in the next segment',
     file: 'runtime/journal/log-batches',
     edits: [
       [
@@ -188,7 +188,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['runtime/journal/log-batches', /FAIL/],
   },
   {
-    what: 'a segment is used again before the disk knows that it is trimmed',
+    what: 'a segment is reused before its trim is durable',
     file: WRITER,
     edits: [
       [
@@ -220,7 +220,7 @@ export const JOURNAL_MUTANTS: readonly SeenMutation[] = [
     seenBy: [FILE_READER, 'evicted during the read'],
   },
   {
-    what: 'a fill takes a position below the window for trimmed',
+    what: 'a fill treats a position below the window as trimmed',
     file: 'runtime/log/chain',
     edits: [["entry.kind !== 'trimmed' || !client.isEvicted(position)", 'true']],
     seenBy: [SIMULATION, MISREAD],

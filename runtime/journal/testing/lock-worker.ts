@@ -1,6 +1,6 @@
 /**
- * For tests: a child process that locks the directory of its first argument as soon as that is free, says
- * `locked`, and does what it is told.
+ * A child process for tests. It locks the directory given as its first argument as soon as that is free,
+ * sends `locked`, and then executes commands from its parent.
  */
 import { spawn } from 'node:child_process';
 import { setTimeout } from '../../../shared-memory/real-time.ts';
@@ -8,13 +8,13 @@ import { block } from '../../../shared-memory/testing/block.ts';
 import { type DirectoryLock, lockDirectory } from '../directory-lock.ts';
 
 export type LockOrder =
-  /** Releases, and locks again. */
+  /** Releases the lock and takes it again. */
   | 'release'
-  /** Does not let its event loop turn any more. */
+  /** Blocks its event loop forever. */
   | 'block'
-  /** Has nothing else to do, and the lock keeps no process alive. */
+  /** Disconnects. The process should then exit, because the lock does not keep it alive. */
   | 'end'
-  /** Starts a process that outlives it, and says `started PID`. */
+  /** Starts a process that outlives it, and sends `started PID`. */
   | 'start';
 
 async function lock(directory: string): Promise<DirectoryLock> {

@@ -12,7 +12,7 @@ const SECTOR = 512;
 
 const simulated = suite('simulated disk');
 
-/** Each letter a sector full of it; a dot is one of zeros. */
+/** Builds one sector per letter, filled with that letter. A dot gives a sector of zeros. */
 function sectors(letters: string, sectorBytes = SECTOR): Uint8Array {
   const bytes = new Uint8Array(letters.length * sectorBytes);
   [...letters].forEach((letter, index) => {
@@ -22,14 +22,14 @@ function sectors(letters: string, sectorBytes = SECTOR): Uint8Array {
   return bytes;
 }
 
-/** The bytes as text, with runs of one letter as long as a sector as that letter. */
+/** The inverse of sectors(). A sector with mixed bytes is shown in full, in parentheses. */
 function lettersOf(bytes: Uint8Array, sectorBytes = SECTOR): string {
   const text = Buffer.from(bytes).toString('latin1').replaceAll('\0', '.');
   const runs = text.match(new RegExp(`[^]{1,${sectorBytes}}`, 'g')) ?? [];
   return runs.map((run) => (run === run[0].repeat(sectorBytes) ? run[0] : `(${run})`)).join('');
 }
 
-/** What is in a folder, as `log=ab log.new=c`. */
+/** Describes a folder's contents in the form `log=ab log.new=c`. */
 function listing(disk: SimulatedDisk, names: readonly string[] = ['log', 'log.new']): string {
   const found = names.flatMap((name) => {
     const file = disk.open(name);
@@ -64,13 +64,13 @@ function codeOf(call: () => unknown): string | undefined {
   }
 }
 
-simulated('answers as a folder of the file system does', () => {
+simulated('behaves like a real folder', () => {
   const path = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
   const random = new Random(1);
   const folders: JournalFolder[] = [new DiskFolder(path), new SimulatedDisk()];
   const names = ['a', 'b', 'c'];
   const seen = new Set<string>();
-  /** Makes the same call in both folders, and compares what comes back. */
+  /** Makes the same call on both folders and compares the results. */
   const both = (what: string, call: (folder: JournalFolder) => unknown): void => {
     const [real, other] = folders.map((folder) => {
       let result: unknown;
@@ -156,7 +156,7 @@ simulated('tears a write between sectors of the size given, and nowhere else', (
   }
 });
 
-simulated('has zeros behind the end that a crash left, when the file grows again', () => {
+simulated('reads zeros past the size that a crash left, when the file grows again', () => {
   const disk = new SimulatedDisk();
   disk.put('log', new Uint8Array([1, 1]));
   const file = opened(disk);
@@ -173,7 +173,7 @@ simulated('has zeros behind the end that a crash left, when the file grows again
   );
 });
 
-simulated('may forget names until the folder is synced, each in the order of its changes', () => {
+simulated('may lose unsynced directory operations, but keeps their order for each name', () => {
   const disk = new SimulatedDisk();
   disk.put('log', sectors('a'));
   const file = disk.create('log.new');
@@ -189,7 +189,7 @@ simulated('may forget names until the folder is synced, each in the order of its
   assert.equal(listingsOf(disk.everyCrash()), ['', 'log.new=', 'log=X', 'log=X log.new=']);
 });
 
-simulated('may keep a new name and nothing of what is in the file', () => {
+simulated('may keep a new file but lose its contents', () => {
   const disk = new SimulatedDisk();
   disk.create('log').write(sectors('X'), 0);
   disk.sync();
@@ -211,7 +211,7 @@ simulated('crashes at random in each of the possible ways, and the same for the 
   assert.not.equal(crashes(2), found);
 });
 
-simulated('loses nothing with the process, and may still lose it with the power', () => {
+simulated('keeps unsynced data after a restart, but may lose it in a later power loss', () => {
   const { disk, file } = diskWith('a');
   file.write(sectors('X'), 0);
   disk.rename('log', 'log.new');
@@ -221,7 +221,7 @@ simulated('loses nothing with the process, and may still lose it with the power'
   assert.is(restarted.crashCount(), 4);
 });
 
-simulated('shares nothing with its copies that a write would show', () => {
+simulated('is independent of its copies', () => {
   const { disk, file } = diskWith('ab');
   file.write(sectors('X'), 0);
   const copies = [disk.restarted(), ...disk.everyCrash()];
@@ -237,7 +237,7 @@ simulated('shares nothing with its copies that a write would show', () => {
   assert.is(lettersOf(disk.contents('log').subarray(SECTOR)), 'Y');
 });
 
-simulated('fails the call that is asked for, once or from then on', () => {
+simulated('fails the chosen call, once or permanently', () => {
   for (const isLasting of [false, true]) {
     const { disk, file } = diskWith('a');
     disk.calls.fail({ code: 'EIO', call: 3, isLasting });
@@ -265,7 +265,7 @@ simulated('reads from a full disk, and writes nothing to it', () => {
   assert.is(listing(disk), 'log=a');
 });
 
-simulated('fails only the kinds of call that are asked for', () => {
+simulated('fails only the chosen kinds of call', () => {
   const { disk, file } = diskWith('a');
   disk.calls.fail({ code: 'EIO', call: 2, calls: ['sync'] });
   file.sync();
@@ -276,7 +276,7 @@ simulated('fails only the kinds of call that are asked for', () => {
   );
 });
 
-simulated('does not make up for a failed sync with a later one', () => {
+simulated('does not repair a failed sync with a later sync', () => {
   const { disk, file } = diskWith('ab');
   file.write(sectors('XY'), 0);
   disk.calls.fail({ code: 'EIO', call: 1 });
@@ -291,7 +291,7 @@ simulated('does not make up for a failed sync with a later one', () => {
   assert.equal(listingsOf(disk.everyCrash()), ['log=ZY', 'log=Zb']);
 });
 
-simulated('takes a part of a write, and at least a byte', () => {
+simulated('writes at least one byte in a short write', () => {
   const { disk, file } = diskWith('');
   disk.calls.shortWrites = new Random(1);
   const counts = Array.from({ length: 100 }, () => file.write(new Uint8Array(5), 0));
@@ -301,7 +301,7 @@ simulated('takes a part of a write, and at least a byte', () => {
   assert.is(file.write(new Uint8Array(0), 0), 0);
 });
 
-simulated('lets a test fail every call in turn, and look for files left open', () => {
+simulated('lets a test fail every call in turn, and check for files left open', () => {
   const replace = (disk: SimulatedDisk): void => {
     const file = disk.create('log.new');
     try {
@@ -329,7 +329,7 @@ simulated('lets a test fail every call in turn, and look for files left open', (
   assert.equal(failed, ['create', 'write', 'fdatasync', 'close', 'rename', 'syncFolder']);
 });
 
-simulated('lets a test look between any two calls, and end the process there', () => {
+simulated('lets a test inspect the disk or kill the process between any two calls', () => {
   const { disk, file } = diskWith('a');
   const seen: string[] = [];
   disk.calls.before = (call) => {
@@ -344,7 +344,7 @@ simulated('lets a test look between any two calls, and end the process there', (
   assert.equal(listingsOf(disk.everyCrash()), ['log=X']);
 });
 
-simulated('damages what is stored', () => {
+simulated('flips bits and truncates files', () => {
   const { disk } = diskWith('ab');
   disk.flip('log', SECTOR + 1, 7);
   const bytes = sectors('ab');
@@ -358,7 +358,7 @@ simulated('damages what is stored', () => {
   assert.equal([...disk.contents('log')], [97, 97, 97, 0, 1]);
 });
 
-simulated('refuses to use a file that is closed, and closes it once', () => {
+simulated('rejects calls on a closed file, and closes a file only once', () => {
   const { disk, file } = diskWith('a');
   file.close();
   file.close();

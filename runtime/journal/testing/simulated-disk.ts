@@ -1,12 +1,12 @@
 /**
- * A folder in memory for tests of the journal: what a loss of power may leave of it, calls that fail, damage.
+ * An in-memory JournalFolder for tests. It simulates power loss, failing calls and damaged files.
  *
  *   const disk = new SimulatedDisk();
- *   disk.calls.fail({ code: 'EIO', call: 3 });  // the third call from now on
- *   disk.crashed(random);                       // a disk as the power may leave it
- *   disk.restarted();                           // a disk as the end of the process leaves it
+ *   disk.calls.fail({ code: 'EIO', call: 3 });  // the third call from now fails
+ *   disk.crashed(random);                       // a possible state after a power loss
+ *   disk.restarted();                           // the state after the process exits
  *
- * Copies share what they have in common: one of a file of some tens of KiB takes microseconds.
+ * Copies share unchanged sectors, so copying a file of some tens of KiB takes microseconds.
  */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
@@ -16,21 +16,21 @@ import { type Choose, FileContents, type SectorBytes } from './file-contents.ts'
 
 type Names = Map<string, FileContents>;
 
-/** A file gets the name, the file that has it goes to another, or nothing has it any more. */
+/** A directory operation: create (`created`), rename (`to`), or remove (neither). */
 interface NameChange {
   readonly name: string;
   readonly created?: FileContents;
   readonly to?: string;
 }
 
-/** How much of what is unsynced reaches the disk; all or nothing is likelier than chance would have it. */
+/** The probabilities with which unsynced data survives. 0 and 1 are included to make the extremes common. */
 const SHARES = [0, 0.1, 0.5, 0.9, 1];
 
 export class SimulatedDisk implements JournalFolder {
   readonly calls = new DiskCalls();
   readonly #sectorBytes: SectorBytes;
   #synced: Names = new Map();
-  /** Since the folder was last synced. */
+  /** The directory operations since the folder was last synced. */
   #changes: NameChange[] = [];
   #names: Names = new Map();
 
@@ -45,7 +45,7 @@ export class SimulatedDisk implements JournalFolder {
   }
 
   create(name: string): JournalFile {
-    // The old file is gone even if there is no room for the new one.
+    // The old file is removed even if creating the new one fails.
     if (this.#names.has(name)) this.#change({ name });
     this.calls.enter('create');
     const created = new FileContents(this.#sectorBytes);
@@ -66,15 +66,15 @@ export class SimulatedDisk implements JournalFolder {
     if (this.#names.has(name)) this.#change({ name });
   }
 
-  /** One that fails leaves the names unsynced, and a later one may succeed. */
+  /** If the sync fails, the directory operations stay unsynced, and a later sync may succeed. */
   sync(): void {
     this.calls.enter('syncFolder');
     this.#settleNames();
   }
 
   /**
-   * The disk as a loss of power may leave it: of what was not synced, any sectors, sizes and names. Only the
-   * changes of one name keep their order.
+   * Returns a possible state after a power loss. Any subset of the unsynced sectors, sizes and directory
+   * operations survives. Only operations on the same name keep their order.
    */
   crashed(random: Random): SimulatedDisk {
     const share = random.pick(SHARES);
@@ -84,7 +84,7 @@ export class SimulatedDisk implements JournalFolder {
     });
   }
 
-  /** Every disk that crashed() may return. There are crashCount() of them, some of them alike. */
+  /** Yields every disk that crashed() can return. There are crashCount() of them, and some may be equal. */
   everyCrash(): Generator<SimulatedDisk> {
     const still = this.restarted();
     return everyWay((choose) => still.#crashed(choose));
@@ -100,7 +100,7 @@ export class SimulatedDisk implements JournalFolder {
     return sum;
   }
 
-  /** The disk after the end of the process, which loses nothing. What was unsynced still is. */
+  /** Returns the disk after the process exits. Nothing is lost, and unsynced data stays unsynced. */
   restarted(): SimulatedDisk {
     const disk = new SimulatedDisk(this.#sectorBytes);
     for (const [name, contents] of this.#synced) disk.#synced.set(name, contents.copy());
@@ -112,12 +112,12 @@ export class SimulatedDisk implements JournalFolder {
     return disk;
   }
 
-  /** Without a call. */
+  /** Returns whether the file exists. Not counted as a disk call. */
   has(name: string): boolean {
     return this.#names.has(name);
   }
 
-  /** Without a call: the bytes that a reader would find. */
+  /** Returns the bytes that a reader would see. Not counted as a disk call. */
   contents(name: string): Uint8Array {
     const contents = this.#get(name);
     const bytes = new Uint8Array(contents.size);
@@ -125,7 +125,7 @@ export class SimulatedDisk implements JournalFolder {
     return bytes;
   }
 
-  /** Without a call: a file with these bytes, in the place of whatever had the name. All names are synced. */
+  /** Creates or replaces a file with these bytes, and syncs the folder. Not counted as a disk call. */
   put(name: string, bytes: Uint8Array): void {
     const created = new FileContents(this.#sectorBytes);
     created.write(bytes, 0);
@@ -134,12 +134,12 @@ export class SimulatedDisk implements JournalFolder {
     this.#settleNames();
   }
 
-  /** Damage: turns over bit 0 to 7 of the byte at `at`. All else in the file is synced. */
+  /** Damages a file by flipping one bit (0 to 7) of the byte at `at`. Also syncs the file. */
   flip(name: string, at: number, bit: number): void {
     this.#get(name).flip(at, bit);
   }
 
-  /** Damage: cuts the file. What is left of it is synced. */
+  /** Damages a file by truncating it. Also syncs the file. */
   truncate(name: string, size: number): void {
     this.#get(name).truncate(size);
   }
@@ -214,14 +214,14 @@ class OpenFile implements JournalFile {
     return count;
   }
 
-  /** One that fails leaves any of it on the disk, and later ones do not make up for it. */
+  /** After a failed sync, any subset of the writes may be on disk, and later syncs do not retry them. */
   sync(): void {
     this.#assertOpen();
     this.#calls.enter('sync', () => this.#contents.giveUp());
     this.#contents.sync();
   }
 
-  /** Takes effect at once. A crash that undoes it leaves the file as a crash just before the call does. */
+  /** Takes effect immediately. A crash that undoes it is equivalent to a crash just before the call. */
   truncate(size: number): void {
     this.#assertOpen();
     this.#calls.enter('truncate');
@@ -247,7 +247,7 @@ function apply(names: Names, { name, created, to }: NameChange): void {
   if (contents !== undefined) names.set(to ?? name, contents);
 }
 
-/** What `make` returns for every way to choose, each once. */
+/** Yields the result of `make` for every possible sequence of choices, once each. */
 function* everyWay<T>(make: (choose: Choose) => T): Generator<T> {
   const chosen: number[] = [];
   const counts: number[] = [];

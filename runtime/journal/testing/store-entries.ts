@@ -20,7 +20,7 @@ export function smallShape(segmentBytes: number, id = 0x9e37_79b9): StoreShape {
   return { id, segmentBytes, ...bytes, ...counts };
 }
 
-/** An entry as it is in memory. */
+/** Builds an entry in its in-memory layout. */
 export function entryWith(position: number, payload: Uint8Array, streams = 0): Uint8Array {
   const entry = new Uint8Array(entryFootprint(payload.length, streams, BACKPOINTERS));
   const words = new Int32Array(entry.buffer);
@@ -31,12 +31,12 @@ export function entryWith(position: number, payload: Uint8Array, streams = 0): U
   return entry;
 }
 
-/** The largest payload of an entry that has no more than `bytes`; negative: there is none. */
+/** Returns the largest payload size for an entry of at most `bytes`. Negative if no entry fits. */
 export function payloadFor(bytes: number, streams = 0): number {
   return bytes - payloadOffset(streams * streamHeaderWords(BACKPOINTERS));
 }
 
-/** Of any size up to `bytes`, and with anything in it. */
+/** Builds an entry of at most `bytes` with a random size and content. */
 export function randomEntry(
   random: Random,
   position: number,
@@ -49,7 +49,7 @@ export function randomEntry(
   return entryWith(position, randomPayload(random, length, file), streams);
 }
 
-/** One sort of bytes, or what a store's own file has somewhere: batches that are none. */
+/** Returns one repeated byte, or an excerpt of the store's own file, which may resemble a batch. */
 function randomPayload(random: Random, length: number, file: Uint8Array): Uint8Array {
   const payload = new Uint8Array(length);
   if (random.chance(0.5)) return payload.fill(random.pick([0, 1, 8, 255]));
@@ -58,7 +58,7 @@ function randomPayload(random: Random, length: number, file: Uint8Array): Uint8A
   return payload;
 }
 
-/** An empty store under its final name. */
+/** Creates an empty store under its final name. */
 export function createStore(folder: JournalFolder, shape: StoreShape): StoreFile {
   const store = beginStore(folder, shape);
   try {
@@ -68,7 +68,7 @@ export function createStore(folder: JournalFolder, shape: StoreShape): StoreFile
       try {
         clean();
       } catch {
-        // The first error counts.
+        // Report the original error.
       }
     }
     throw error;

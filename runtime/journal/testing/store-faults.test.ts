@@ -1,4 +1,4 @@
-/** A store on a disk whose calls fail, each in turn, and one that damages what is stored. */
+/** Tests a store on a disk that fails each call in turn, and on a disk that damages stored data. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -20,9 +20,9 @@ import { Collected, type Step, StoreModel } from './store-model.ts';
 
 const SHAPE = smallShape(512);
 const SECTOR_BYTES = 512;
-/** Of two positions without entries. */
+/** The size of a record for a run of positions without entries. */
 const RUN_BYTES = 8;
-/** One of each kind: the disk is broken or full, the call may be repeated, or is not allowed. */
+/** One error of each kind: a broken disk, a full disk, an interrupted call and a denied call. */
 const KINDS = ['EIO', 'ENOSPC', 'EINTR', 'EACCES'];
 const CODES = IS_LONG
   ? [...KINDS, 'EDQUOT', 'EFBIG', 'EROFS', 'EMFILE', 'EAGAIN']
@@ -30,7 +30,7 @@ const CODES = IS_LONG
 
 const faults = suite('store faults');
 
-/** Three lives of some batches each; the first error ends a life. Returns the calls that have failed. */
+/** Runs the store three times, each until its first error. Returns the names of the failed calls. */
 function liveThrice(disk: SimulatedDisk, model: StoreModel): string[] {
   const random = new Random(3);
   const failed: string[] = [];
@@ -50,7 +50,7 @@ function liveThrice(disk: SimulatedDisk, model: StoreModel): string[] {
   return failed;
 }
 
-/** It may be the call that fails. */
+/** Closes the store, tolerating an injected failure of the close call. */
 function close(life: StoreLife): void {
   try {
     life.close();
@@ -82,18 +82,18 @@ for (const code of CODES) {
   });
 }
 
-inLongRun(faults)('writes take a part of what they are given, and fail after that', () => {
+inLongRun(faults)('short writes followed by a failure lose nothing', () => {
   assert.equal([...failInTurn({ code: 'ENOSPC', calls: ['write'] }, new Random(1))], ['write']);
 });
 
-faults('a store that finds no room leaves none of it taken', () => {
+faults('a store that cannot be created for lack of space is removed', () => {
   const disk = new SimulatedDisk();
   disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 2 });
   assert.throws(() => createStore(disk, SHAPE), /ENOSPC/);
   assert.is(disk.open('log.new'), undefined);
 });
 
-faults('the last free segment takes the batch that frees another', () => {
+faults('the spare segment is used for a batch that frees another segment', () => {
   const disk = new SimulatedDisk();
   const life = new StoreLife(disk, new StoreModel(), SHAPE);
   life.open();
@@ -104,7 +104,7 @@ faults('the last free segment takes the batch that frees another', () => {
   assert.is(disk.calls.failures, 0);
 });
 
-faults('a trim is copied to a larger store, however little room its segment has', () => {
+faults('a trim record is copied to a larger store even if the segment is nearly full', () => {
   const disk = new SimulatedDisk();
   const copy = new StoreRewriter(createStore(disk, SHAPE));
   copy.begin(0);
@@ -128,7 +128,7 @@ faults('a trim is copied to a larger store, however little room its segment has'
   assert.equal(found.contents, [Absent.TRIMMED]);
 });
 
-/** A store that has gone through its segments more than once; each batch has an entry. */
+/** Creates a store that has reused its segments. Each batch has one entry. */
 function usedStore(
   shape = SHAPE,
   payloadBytes = (batch: number) => 30 + 3 * batch,
@@ -145,13 +145,13 @@ function usedStore(
   return { disk, model };
 }
 
-/** Of the last batch, what is cut is told; if nothing is left of it, it is gone. */
+/** 'cut' means that the last batch was discarded and reported, 'gone' that it left no trace. */
 type Outcome = 'right' | 'cut' | 'gone' | 'corrupt';
 
-/** Opens a store that was damaged. Whatever is not right has to be told. */
+/** Opens a damaged store and classifies the result. Undetected damage fails the test. */
 function outcomeOf(disk: SimulatedDisk, model: StoreModel): Outcome {
   const last = model.synced;
-  // The last batch may be gone; nothing else.
+  // Only the last batch may be missing.
   const either = new StoreModel(last.before as Step);
   either.allow(last);
   try {
@@ -172,7 +172,7 @@ function count(outcomes: readonly Outcome[]): Record<Outcome, number> {
   return counts;
 }
 
-faults('a bit that has turned over is harmless, in the last batch, or told', () => {
+faults('a flipped bit is harmless, discards the last batch, or is reported', () => {
   const { disk, model } = usedStore();
   const { length } = disk.contents(STORE_NAME);
   const outcomes: Outcome[] = [];
@@ -192,7 +192,7 @@ faults('a bit that has turned over is harmless, in the last batch, or told', () 
   assert.ok(right > 0 && corrupt > SHAPE_BYTES * bits);
 });
 
-faults('a file that was cut off at any length is told', () => {
+faults('a file truncated at any length is reported as corrupt', () => {
   const { disk, model } = usedStore();
   const { length } = disk.contents(STORE_NAME);
   for (let size = 0; size < length; size++) {
@@ -202,8 +202,8 @@ faults('a file that was cut off at any length is told', () => {
   }
 });
 
-faults('a sector that is empty, or has what another one has, is harmless or told', () => {
-  // No sector has a part of two batches: if the last two were damaged, nothing would tell.
+faults('a zeroed or misdirected sector is harmless or reported', () => {
+  // No sector spans two batches, because damage to both of the last two batches is undetectable.
   const payloadBytes = payloadFor(2 * SECTOR_BYTES - BATCH_HEADER_BYTES - RUN_BYTES);
   const { disk, model } = usedStore(smallShape(4 * SECTOR_BYTES), () => payloadBytes);
   const bytes = disk.contents(STORE_NAME);
@@ -224,7 +224,7 @@ faults('a sector that is empty, or has what another one has, is harmless or told
   assert.ok(right > 0 && corrupt > 0);
 });
 
-faults('what follows the file does no harm', () => {
+faults('extra bytes at the end of the file are harmless', () => {
   const { disk, model } = usedStore();
   const bytes = disk.contents(STORE_NAME);
   for (const more of [1, 511, 512, 4096]) {

@@ -1,6 +1,6 @@
 /**
- * A process that keeps a store, on a simulated disk: it opens the file, compares what is there with a model,
- * and writes random batches.
+ * One run of a process that uses a store on a simulated disk. It opens the file, compares its contents with
+ * a model, and writes random batches.
  */
 
 import type { Random } from '../../../actors/testing/simulation/random.ts';
@@ -16,15 +16,15 @@ import { createStore, randomEntry } from './store-entries.ts';
 import { Collected, type Content, type StoreModel } from './store-model.ts';
 
 export interface WriteOptions {
-  /** Earlier positions. */
+  /** Earlier positions to record as trimmed. */
   readonly trimmed?: readonly number[];
   readonly trimMark?: number;
   readonly window?: number;
-  /** For which there has to be room in the segment; by default the first of the contents. */
+  /** The bytes that must fit in the segment. Defaults to the size of the first content. */
   readonly wanted?: number;
 }
 
-/** Bytes of a run of positions without entries. */
+/** The size of a record for a run of positions without entries. */
 const RUN_BYTES = 8;
 
 export class StoreLife {
@@ -42,7 +42,7 @@ export class StoreLife {
     this.#batch = new BatchWriter(shape.segmentBytes);
   }
 
-  /** Whatever the store had before is there, or this throws. */
+  /** Opens or creates the store. Throws if its contents do not match the model. */
   open(): JournalContents {
     const { file, shape } = openStore(this.#disk) ?? createStore(this.#disk, this.#shape);
     this.#file = file;
@@ -53,7 +53,7 @@ export class StoreLife {
     return contents;
   }
 
-  /** Writes a batch of these, or of those that fit; returns how many. */
+  /** Writes a batch with as many of the contents as fit, and returns their number. */
   write(contents: readonly Content[], options: WriteOptions = {}): number {
     const { trimMark = this.#model.synced.trimMark, window = 0, trimmed = [] } = options;
     const writer = this.writer;
@@ -66,7 +66,7 @@ export class StoreLife {
     return written.length;
   }
 
-  /** Writes a batch of whatever comes. */
+  /** Writes a random batch. */
   writeAny(random: Random): void {
     const { mark } = this.writer;
     const { trimMark } = this.#model.synced;
@@ -87,7 +87,7 @@ export class StoreLife {
     });
   }
 
-  /** The file alone: nothing is written. */
+  /** Closes the file without writing anything. */
   close(): void {
     this.#file?.close();
   }
@@ -97,7 +97,7 @@ export class StoreLife {
     return this.#writer;
   }
 
-  /** Returns how many fit. */
+  /** Fills the batch and returns how many contents fit. */
   #fill(contents: readonly Content[], room: number): number {
     const batch = this.#batch;
     batch.begin(room);

@@ -1,23 +1,23 @@
 /**
- * What a store may hold after a crash: every batch that was synced, and perhaps one that was not. What is
- * read is compared with that, position by position.
+ * A model of what a store may contain after a crash: every synced batch, and possibly one unsynced batch.
+ * Tests compare the recovered store with the model, position by position.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import { Absent } from '../batch.ts';
 import type { JournalContents, JournalTaker } from '../journal-reader.ts';
 
-/** What a position holds: an entry's bytes, or why there is none. */
+/** The content of a position: an entry's bytes, or the reason why it has no entry. */
 export type Content = Uint8Array | Absent;
 
-/** A batch that was written, or at least begun, after the one before. */
+/** A batch whose write has at least begun. */
 export interface Step {
-  /** Of this step alone: what its batch says about threads. */
+  /** A unique id. It is stored in the batch's `threads` field to identify the batch after recovery. */
   readonly serial: number;
   readonly before?: Step;
   readonly number: number;
   readonly first: number;
   readonly contents: readonly Content[];
-  /** Positions before `first` that hold nothing from here on. */
+  /** Earlier positions that this batch records as trimmed. */
   readonly trimmed: readonly number[];
   readonly trimMark: number;
   readonly window: number;
@@ -33,7 +33,7 @@ const NOTHING: Step = {
   window: 0,
 };
 
-/** Keeps what a reader hands out. */
+/** Collects the records that a JournalReader delivers. */
 export class Collected implements JournalTaker {
   trimMark = -1;
   first = -1;
@@ -70,7 +70,7 @@ export class Collected implements JournalTaker {
 export class StoreModel {
   #serials: { last: number };
   #synced: Step;
-  /** Each was begun after the synced one; at most one of them counts. */
+  /** The unsynced candidates for the next batch. At most one of them survives. */
   #begun: Step[] = [];
 
   constructor(synced = NOTHING, serials = { last: 0 }) {
@@ -82,7 +82,7 @@ export class StoreModel {
     return this.#synced;
   }
 
-  /** BEFORE a batch is written. */
+  /** Registers a batch. Call it BEFORE the batch is written. */
   begin(step: Pick<Step, 'contents' | 'trimmed' | 'trimMark' | 'window'>): Step {
     const before = this.#synced;
     const serial = ++this.#serials.last;
@@ -92,25 +92,25 @@ export class StoreModel {
     return begun;
   }
 
-  /** One that was begun elsewhere may be there as well. */
+  /** Accepts a batch from another model as a possible outcome. */
   allow(step: Step): void {
     this.#begun.push(step);
   }
 
-  /** AFTER it was synced, or read. */
+  /** Marks a batch as durable. Call it AFTER the batch was synced or recovered. */
   settle(step: Step): void {
     this.#synced = step;
     this.#begun = [];
   }
 
-  /** Goes its own way from here on. */
+  /** Returns an independent copy of the model. */
   copy(): StoreModel {
     const copy = new StoreModel(this.#synced, this.#serials);
     copy.#begun = [...this.#begun];
     return copy;
   }
 
-  /** Returns the last batch that was found, or throws: something is missing, or never was. */
+  /** Returns the last recovered batch. Throws if data is missing or was never written. */
   check({ end, threads, window }: JournalContents, found: Collected): Step {
     const step = [this.#synced, ...this.#begun].find(({ serial }) => serial === threads);
     assert(step !== undefined, `the last batch is one that may be there: serial=${threads}`);

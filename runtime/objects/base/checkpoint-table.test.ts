@@ -1,4 +1,4 @@
-/** What the checkpoints in the log say, compared with a look at each of them. */
+/** Compares CheckpointTable with a linear scan of the checkpoint records. */
 
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -15,7 +15,7 @@ import { joinedPieces } from './object-state.ts';
 
 const table = suite('checkpoint-table');
 const SPAN = 400;
-// A hundred draws miss a mutant now and then.
+// The default of 100 runs occasionally misses a mutant.
 if (IS_LONG) fc.configureGlobal({ numRuns: 1500 });
 
 interface Written {
@@ -25,7 +25,7 @@ interface Written {
   readonly aborted: readonly number[];
 }
 
-/** Records as threads write them: each knows the limits below its mark, and may be overtaken. */
+/** Builds realistic records. Each knows the limits below its mark, and may be written after a later one. */
 function recordsOf(written: readonly Written[]): PlacedVerdicts[] {
   const records: PlacedVerdicts[] = [];
   const taken = new Set<number>();
@@ -54,7 +54,7 @@ const anyWritten = fc.record({
   aborted: fc.array(fc.nat(SPAN), { maxLength: 5 }),
 });
 
-table('finds what a look at each record finds, in whatever order they were learnt', () => {
+table('agrees with a linear scan, in whatever order the records were added', () => {
   fc.assert(
     fc.property(fc.array(anyWritten, { maxLength: 12 }), fc.func(fc.nat()), (written, order) => {
       const records = recordsOf(written);
@@ -83,7 +83,7 @@ table('finds what a look at each record finds, in whatever order they were learn
   );
 });
 
-table('forgets what is trimmed, but no limit that applies to what is left', () => {
+table('drops trimmed records, but keeps the limits that apply to the remaining log', () => {
   fc.assert(
     fc.property(
       fc.array(anyWritten, { minLength: 1, maxLength: 12 }),
@@ -92,7 +92,7 @@ table('forgets what is trimmed, but no limit that applies to what is left', () =
         const learnt = new CheckpointTable();
         const records = recordsOf(written);
         for (const one of records) learnt.add(one);
-        // A trim goes up to a limit at most.
+        // A trim never goes beyond a checkpoint's limit.
         const trimmed = records[pick % records.length].limit;
         const rest = learnt.from(trimmed);
         for (let at = trimmed; at < SPAN + 100; at += 3) {
@@ -108,7 +108,7 @@ table('forgets what is trimmed, but no limit that applies to what is left', () =
   );
 });
 
-table('a thread that comes after a trim knows the limits that applied before it', () => {
+table('a thread that starts after a trim knows the limits that applied before it', () => {
   fc.assert(
     fc.property(
       fc.array(anyWritten, { minLength: 1, maxLength: 12 }),
@@ -121,17 +121,17 @@ table('a thread that comes after a trim knows the limits that applied before it'
           whole.add(one);
           if (one.position >= trimmed) rest.add(one);
         }
-        // It begins there.
+        // The thread starts from the latest checkpoint.
         const begin = rest.furthest(Number.POSITIVE_INFINITY)?.covered ?? 0;
         for (let at = begin; at < SPAN + 100; at++) assert.is(rest.limitAt(at), whole.limitAt(at));
       },
     ),
-    // Few of them have a limit that matters.
+    // Few generated cases have a relevant limit.
     { numRuns: 2000 },
   );
 });
 
-table('looks at few of many records', () => {
+table('inspects only a few of many records', () => {
   let looks = 0;
   const learnt = new CheckpointTable();
   const COUNT = 2000;
@@ -159,13 +159,13 @@ table('a judge that has passed several checkpoints knows the limits below each',
   };
   passed(100, 0);
   passed(200, 100);
-  // Between the second mark and its record: the first checkpoint is over by now, and its limit holds on.
+  // Between the second mark and its record, the first checkpoint's limit still applies.
   assert.is(judge.limitAt(201), 100);
   assert.is(judge.limitAt(202), 200);
 });
 
 table(
-  'a judge learns the limit of a checkpoint that its table got later, and that it passes unread',
+  'a judge applies the limit of a checkpoint that was added to its table later and never read',
   () => {
     const judge = new Judge({} as LogClient, {} as EntryLoader);
     const checkpoints = new CheckpointTable();
@@ -193,7 +193,7 @@ const anyIndex: fc.Arbitrary<CheckpointIndex> = fc.record({
   ),
 });
 
-table('an index that is written in steps has the bytes of the value', () => {
+table('an index encoded in pieces equals the index encoded as one value', () => {
   fc.assert(
     fc.property(anyIndex, (index) => {
       const bytes = joinedPieces(encodingIndex(index));

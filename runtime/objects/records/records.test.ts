@@ -1,4 +1,4 @@
-/** Values, keys, records and read sets: what is in an entry, and what decides a commit. */
+/** Tests the encoding of keys and records, and the conflict check of read sets. */
 import { inspect, isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -36,7 +36,7 @@ function codeOf(body: () => unknown): string {
   return 'none';
 }
 
-records('keys are equal as in a Map, and come back', () => {
+records('keys are equal as in a Map, and round-trip', () => {
   const key = fc.oneof(fc.string({ unit: 'binary' }), fc.double(), fc.integer(), fc.bigInt());
   fc.assert(
     fc.property(key, key, (one, other) => {
@@ -109,7 +109,7 @@ const anyBatch = fc.record(
   PLAIN,
 );
 
-/** As a view looks for it in a short entry. */
+/** Finds a change in the same way that a view does in a short entry. */
 function changeIn(payload: Uint8Array, index: number, update: number): Update | undefined {
   return changeAt(recordsIn(payload, 3), index, update);
 }
@@ -118,7 +118,7 @@ function encoded({ writer, number, records: all }: Omit<RecordBatch, 'bytes'>): 
   return Uint8Array.from(encodeBatch(writer, number, all));
 }
 
-/** Bytes for themselves, wherever they lie. */
+/** Normalizes a record for comparison, by copying its bytes out of their buffer. */
 function plain(record: BatchRecord): unknown {
   if (record.kind === RecordKind.UPDATE) {
     const { bytes, head: _, start, end, ...rest } = record;
@@ -130,7 +130,7 @@ function plain(record: BatchRecord): unknown {
   return { ...record, index: Uint8Array.from(record.index) };
 }
 
-records('an entry comes back record by record, and is as long as was said', () => {
+records('an entry round-trips, and has the size that recordBytes() predicts', () => {
   fc.assert(
     fc.property(anyBatch, (batch) => {
       const bytes = encoded(batch);
@@ -144,7 +144,7 @@ records('an entry comes back record by record, and is as long as was said', () =
   );
 });
 
-records('what was read in place does not refer to the log, and is copied only if need be', () => {
+records('records read in place do not refer to the log, and are copied only if necessary', () => {
   const operation = [0, 'key', 1.5];
   const flat = updateOf(7, ['k'], operation, () => 1);
   const contentOf = (record: BatchRecord): unknown => {
@@ -174,7 +174,7 @@ records('what was read in place does not refer to the log, and is copied only if
   );
 });
 
-/** Also such as are too long for one stretch. */
+/** Batches that include records longer than the distance between two index points. */
 const anyLongBatch = fc
   .record({ records: fc.array(anyRecord, { maxLength: 12 }), sizes: fc.array(fc.nat(3000)) }, PLAIN)
   .map(({ records: all, sizes }) => {
@@ -191,7 +191,7 @@ const anyLongBatch = fc
     });
   });
 
-records('one change of an entry is found between two signposts', () => {
+records('reading one change loads only the bytes between two index points', () => {
   let stretches = 0;
   fc.assert(
     fc.property(anyLongBatch, (all) => {
@@ -227,7 +227,7 @@ records('one change of an entry is found between two signposts', () => {
   assert.ok(stretches > 0);
 });
 
-records('room for a long entry is not kept for the short ones after it', () => {
+records('the buffer of a long entry is not retained for short entries', () => {
   const memoryOf = (length: number): number => {
     const part = { kind: RecordKind.PART, bytes: new Uint8Array(length) } as const;
     return encodeBatch(1, 1, [part]).buffer.byteLength;
@@ -236,7 +236,7 @@ records('room for a long entry is not kept for the short ones after it', () => {
   assert.ok(memoryOf(100) < 2 ** 18);
 });
 
-records('of the entries that were played last, one that is long is kept', () => {
+records('the cache of recent entries is bounded by size, and retains one long entry', () => {
   const recent = new RecentEntries();
   const bytes = new Uint8Array(2 ** 20);
   const large = {
@@ -249,7 +249,7 @@ records('of the entries that were played last, one that is long is kept', () => 
     end: 9,
   } as const;
   for (let position = 0; position < 300; position++) {
-    // What is in parts is much longer than the entry that names them.
+    // A reassembled record is much longer than the entry that lists its parts.
     const record: Update = {
       ...large,
       operation: undefined,
@@ -266,7 +266,7 @@ records('of the entries that were played last, one that is long is kept', () => 
   assert.equal([recent.get(867)?.bytes, recent.get(868)?.bytes], [undefined, 1024]);
 });
 
-records('an entry that is not intact is refused, whatever it holds', () => {
+records('a damaged entry is rejected, whatever it contains', () => {
   fc.assert(
     fc.property(anyBatch, fc.nat(), fc.nat(255), fc.boolean(), (batch, at, byte, isCut) => {
       const bytes = encoded(batch);
@@ -297,7 +297,7 @@ for (const [title, reads, changed, isTouched] of [
   ['a change of the whole, read as a whole', [undefined], [], true],
 ] as const) {
   for (const filler of [0, 20]) {
-    records(`a read is touched by ${title}: ${isTouched}, with ${filler} others`, () => {
+    records(`a read conflicts with ${title}: ${isTouched}, with ${filler} others`, () => {
       const others = Array.from({ length: filler }, (_, i) => ({ object: 9, key: `${i}` }));
       const set = new ReadSet([...reads.map((key) => ({ object: 1, key })), ...others]);
       const update = updateWith(1, changed, new Uint8Array(0));

@@ -1,4 +1,4 @@
-/** Values as bytes: what comes back, what is refused, and that none of it matters to the next one. */
+/** Tests which values round-trip and which are rejected, and that no call affects the next. */
 import { parse } from 'node:querystring';
 import { inspect, isDeepStrictEqual, parseArgs } from 'node:util';
 import { runInNewContext } from 'node:vm';
@@ -32,7 +32,7 @@ function refusalOf(value: unknown, role: Role = Role.VALUE, frames = 0): TangoEr
   throw new Error(`encoded: ${inspect(value)}`);
 }
 
-/** An own property, also where assigning would do something else. */
+/** Creates an object with an own property, even for names such as `__proto__`. */
 function withProperty(name: string, value: unknown): object {
   return Object.fromEntries([[name, value]]);
 }
@@ -96,10 +96,10 @@ for (const [name, value] of Object.entries({
   nested: [{ a: [[], {}] }, new Map()],
   'many elements': Array.from({ length: 1000 }, (_, i) => ({ i, [`n${i % 200}`]: String(i) })),
 })) {
-  codec(`a value comes back as it went in: ${name}`, () => expectSame(copyOf(value), value));
+  codec(`a value round-trips: ${name}`, () => expectSame(copyOf(value), value));
 }
 
-codec('properties may be called as they like, at any place and in any company', () => {
+codec('properties may have any name, at any depth and in any combination', () => {
   for (const name of NAMES) {
     const value = withProperty(name, [withProperty(name, 1), { [`${name}.`]: 1, b: 2 }]);
     const back = copyOf(value) as object;
@@ -112,7 +112,7 @@ codec('properties may be called as they like, at any place and in any company', 
   expectSame(copyOf([all, all, structuredClone(all)]), [all, all, all]);
 });
 
-codec('a date that is none stays one', () => {
+codec('an invalid date stays invalid', () => {
   const back = copyOf(new Date(Number.NaN));
   assert.instance(back, Date);
   assert.ok(Number.isNaN((back as Date).getTime()));
@@ -120,12 +120,12 @@ codec('a date that is none stays one', () => {
 
 const { Float16Array: Halves } = globalThis as { Float16Array?: new (of: number[]) => object };
 if (Halves !== undefined) {
-  codec('half-precision numbers come back', () => {
+  codec('half-precision numbers round-trip', () => {
     expectSame(copyOf(new Halves([1.5, -2])), new Halves([1.5, -2]));
   });
 }
 
-codec('missing elements are missing still', () => {
+codec('a sparse array keeps its holes', () => {
   const holes: unknown[] = [undefined, 1];
   holes[5] = 2;
   holes.length = 20;
@@ -134,7 +134,7 @@ codec('missing elements are missing still', () => {
   assert.is(back.length, 20);
 });
 
-codec('cycles come back, and what is shared is one', () => {
+codec('cycles and shared objects are preserved', () => {
   const shared = { date: new Date(1) };
   const value: Record<string, unknown> = { one: shared, other: [shared], map: new Map() };
   value.self = value;
@@ -148,7 +148,7 @@ codec('cycles come back, and what is shared is one', () => {
   for (const [i, one] of ones.entries()) assert.is(others[99 - i], one);
 });
 
-codec('plain data is plain in whichever realm it was made', () => {
+codec('plain data from another realm is accepted', () => {
   expectSame(copyOf(parse('a=1&__proto__=2')), { a: '1', ['__proto__']: '2' });
   const { values } = parseArgs({ args: ['--a'], options: { a: { type: 'boolean' } } });
   expectSame(copyOf(values), { a: true });
@@ -171,7 +171,7 @@ codec('plain data is plain in whichever realm it was made', () => {
   });
 });
 
-codec('a date of fake timers is a date, and one of another class is not', () => {
+codec('a date from fake timers is accepted, but another subclass of Date is rejected', () => {
   class Fake extends Date {
     constructor(time: number) {
       super(time);
@@ -182,7 +182,7 @@ codec('a date of fake timers is a date, and one of another class is not', () => 
   assert.match(refusalOf(new (class Own extends Date {})()).message, 'is an instance of Own');
 });
 
-codec('what every object inherits is no matter, also where it cannot be assigned to', () => {
+codec('a read-only property of Object.prototype does not affect decoding', () => {
   const name = 'tangolog-test';
   Object.defineProperty(Object.prototype, name, { value: 1, writable: false, configurable: true });
   try {
@@ -193,7 +193,7 @@ codec('what every object inherits is no matter, also where it cannot be assigned
   }
 });
 
-codec('a getter is read once, and may have other values encoded', () => {
+codec('a getter is read once, and may itself encode values', () => {
   let reads = 0;
   const value = {
     a: [1, 2],
@@ -208,7 +208,7 @@ codec('a getter is read once, and may have other values encoded', () => {
   expectSame(copyOf(new Proxy({ a: [1] }, {})), { a: [1] });
 });
 
-codec('bytes keep no more memory than they have', () => {
+codec('binary values do not retain larger buffers', () => {
   const pool = Buffer.alloc(100_000, 1);
   const back = copyOf([pool.subarray(10, 12), new Uint16Array(pool.buffer, 0, 1)]);
   for (const one of back as Uint8Array[]) assert.is(one.buffer.byteLength, 2);
@@ -246,7 +246,7 @@ const REFUSED: readonly (readonly [value: unknown, message: string])[] = [
   [Object.assign([], { [2 ** 31]: 1 }), 'is one of too many missing elements'],
 ];
 
-codec('what would not come back is refused, with its place, and leaves nothing behind', () => {
+codec('an unsupported value is rejected with its path, and does not affect later calls', () => {
   const before = encodeValue([{ a: 1 }, { a: 2 }], 'it');
   for (const [value, message] of REFUSED) {
     const told = refusalOf(value).message;
@@ -274,7 +274,7 @@ function nested(levels: number, around: (inner: unknown) => unknown): unknown {
   return value;
 }
 
-codec('a value of the application may have 100 levels, in a state as well', () => {
+codec('an application value may be nested 100 levels deep, also within a state', () => {
   for (const [name, around] of Object.entries(CONTAINERS)) {
     const [deepest, deeper] = [nested(100, around), nested(101, around)];
     encodeValue(deepest, name, Role.KEY);
@@ -291,7 +291,7 @@ codec('a value of the application may have 100 levels, in a state as well', () =
   }
 });
 
-codec('of a change that is too large, no more is read than it may have', () => {
+codec('encoding an oversized change stops near the size limit', () => {
   const text = 'x'.repeat(2 ** 20);
   let reads = 0;
   const part = {
@@ -300,7 +300,7 @@ codec('of a change that is too large, no more is read than it may have', () => {
       return text;
     },
   };
-  // Each part counts anew: what getters return is no part of the object.
+  // Each element is a distinct object, so its text is encoded again.
   const tooLarge: readonly unknown[] = [
     Array.from({ length: 5000 }, () => ({
       get text() {
@@ -321,12 +321,12 @@ codec('of a change that is too large, no more is read than it may have', () => {
     }
     assert.unreachable();
   }
-  // Twice as much at most: memory is taken in steps.
+  // The encoder reads at most twice the limit, because it checks only when its buffer grows.
   assert.ok(reads >= 15 && reads <= 33, `reads=${reads}`);
   assert.is(encodeValue(['set', part], 'the change', Role.OPERATION).length > 2 ** 20, true);
 });
 
-codec('keys are equal when they hold the same', () => {
+codec('keys with equal content are equal', () => {
   const point = { x: 0 };
   assert.is(encodeKey({ from: point, to: point }), encodeKey({ from: { x: -0 }, to: { x: 0 } }));
   assert.is(encodeKey(runInNewContext('[1, { a: 1 }]')), encodeKey([1, { a: 1 }]));
@@ -365,7 +365,7 @@ codec('an element of a slice has the same bytes whatever it shares with others',
   assert.is(first, second);
 });
 
-codec('a change has each value in full, and what is within one of them once', () => {
+codec('a change shares objects within each value, but not between values', () => {
   const text = 'x'.repeat(100);
   const shared = { text };
   for (const [frames, frame] of [
@@ -405,7 +405,7 @@ const anyValue = fc.letrec((tie) => ({
   ),
 })).value;
 
-codec('any value comes back, and its bytes depend on nothing that was before', () => {
+codec('any value round-trips, and its bytes do not depend on earlier calls', () => {
   fc.assert(
     fc.property(anyValue, anyValue, (value, other) => {
       const bytes = Uint8Array.from(encodeValue(value, 'it'));
@@ -419,7 +419,7 @@ codec('any value comes back, and its bytes depend on nothing that was before', (
   );
 });
 
-codec('bytes that are not intact are refused, and leave nothing behind', () => {
+codec('damaged bytes are rejected, and do not affect later calls', () => {
   const good = Uint8Array.from(encodeValue([{ a: 1 }, { a: 2 }], 'it'));
   fc.assert(
     fc.property(anyValue, fc.nat(), fc.nat(255), fc.boolean(), (value, at, byte, isCut) => {

@@ -1,4 +1,4 @@
-/** What the clients of a log that is kept do in the simulator, and what they are told. */
+/** The simulated clients of an on-disk log. They run random operations and record the acknowledgements. */
 
 import { clientActor } from '../../../../actors/actor-ids.ts';
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
@@ -17,7 +17,7 @@ import { describeHeld } from '../../../testing/simulation/test-log.ts';
 import type { KeptDisk } from './kept-disk.ts';
 import { type KeptHistory, summaryOf } from './kept-history.ts';
 
-/** Between two operations. Callers get the pen only while the journal is idle. */
+/** Mean delays between operations. Callers get the write lock only while the journal is idle. */
 const THINK_MS = [3, 3, 15];
 const STREAMS = [1, 2];
 const TEXT_MAX = 100;
@@ -36,18 +36,18 @@ const WORKS: readonly Work[] = [
 const encoder = new TextEncoder();
 
 export class KeptClients {
-  /** What was acknowledged. */
+  /** The number of acknowledged operations. */
   told = 0;
-  /** The clients have stopped listening. */
+  /** Set when the run has ended. Later results are ignored. */
   isOver = false;
-  /** No operation is begun any more. */
+  /** Set to stop the clients from starting new operations. */
   areLast = false;
   readonly #log: SimulatedLog;
   readonly #history: KeptHistory;
   readonly #random: Random;
   readonly #life: number;
   readonly #kept: readonly KeptResults[];
-  /** By client, how many operations have not ended. */
+  /** The number of operations in progress for each client. */
   readonly #busy: number[];
   readonly #thinkMs: number;
   #texts = 0;
@@ -80,7 +80,7 @@ export class KeptClients {
     }
   }
 
-  /** Living clients with operations that have not ended. */
+  /** The live clients that have operations in progress. */
   get busy(): readonly number[] {
     const isAlive = (client: number): boolean => this.#log.world.isAlive(clientActor(client));
     return [...this.#busy.keys()].filter((client) => this.#busy[client] > 0 && isAlive(client));
@@ -95,7 +95,7 @@ export class KeptClients {
 
   #next(client: number): void {
     if (this.areLast || this.isOver) return;
-    // As a blocking call does.
+    // Sometimes write the file directly, as a blocking call does.
     if (this.#random.chance(0.3)) this.#kept[client].tryKeep();
     if (this.isOver) return;
     const work = this.#random.pick(WORKS);
@@ -109,14 +109,14 @@ export class KeptClients {
     this.#trimBelow(client, position, work === 'compact');
   }
 
-  /** A position below the tail; mostly one that no prefix trim has passed. */
+  /** Returns a random position below the tail, usually at or above the trim mark. */
   #oldPosition(): Position {
     const { tail, memory } = this.#log;
     const from = this.#random.chance(0.8) ? Math.min(memory.sequencer.trimMark(), tail - 1) : 0;
     return from + this.#random.below(tail - from);
   }
 
-  /** What an operation ends with, once the disk has all that it depends on. */
+  /** Creates a completion that calls `done` once everything the operation depends on is durable. */
   #completion<T>(client: number, done: (value: T) => void): Completion<T> {
     this.#busy[client]++;
     const end = (then: () => void): void => {
@@ -157,7 +157,7 @@ export class KeptClients {
     if (held.includes(':')) this.#history.tell(position, held);
   }
 
-  /** Tells what is there now, later. */
+  /** Reads a position from memory now, and records the result once it is durable. */
   #look(client: number, position: Position): void {
     const [held] = this.#log.at(position).slice(-1);
     const told = this.#completion<string>(client, () => {
@@ -194,7 +194,7 @@ export class KeptClients {
     this.#run(client, (one) => trimEntry(one, position), told);
   }
 
-  /** A summary of what is trimmed comes first; no client waits until the disk has it. */
+  /** Appends a summary entry and then trims the prefix, without waiting for the summary to be durable. */
   #trimBelow(client: number, position: Position, isCompaction: boolean): void {
     const told = this.#completion<void>(client, () => {
       if (!isCompaction) this.#history.toldTrimmedBelow(position);

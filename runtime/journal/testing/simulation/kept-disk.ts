@@ -1,7 +1,7 @@
 /**
- * The disk of a log in the simulator. Writes and syncs take time, in which the other actors go on, and the
- * thread with the pen may be killed. All else is as in production: the log is filled, and the journal goes on
- * after a death, with the same code.
+ * Connects a simulated disk to a simulated log. Writes and syncs take simulated time, during which other
+ * actors run and the holder of the write lock may be killed. Recovery and the journal use the production
+ * code.
  */
 
 import type { Actor } from '../../../../actors/actor.ts';
@@ -27,7 +27,7 @@ import { createStore } from '../store-entries.ts';
 
 const SHORTEST_MS = 0.05;
 const LONGEST_MS = 50;
-/** What others see the journal do, beside messages. */
+/** The shared-memory methods through which a writer affects other threads. It may be killed before each. */
 const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
 /**
  * The window and the backlog are measured in MiB, and a simulated log has a few KiB. So each byte counts this
@@ -36,9 +36,9 @@ const CHANGES = ['raiseDurableMark', 'grantBelow', 'refuse', 'pass', 'setEnd'];
 const BYTE_WEIGHTS = [1, 2048, 65_536];
 
 export class KeptDisk implements KeptParts {
-  /** How often a call takes its time. */
+  /** The probability that a disk call takes time. */
   slowness: number;
-  /** How often a thread may still be killed in the middle of such a call. */
+  /** The remaining number of kills during a disk call. */
   kills = 2;
   /** Called just before the window mark is raised to `position`. */
   beforeEviction: (position: number) => void = () => {};
@@ -48,9 +48,9 @@ export class KeptDisk implements KeptParts {
   readonly #disk: SimulatedDisk;
   readonly #world: World;
   readonly #shape: StoreShape;
-  /** The latest. */
+  /** The most recently started journal. */
   #journal: Journal | undefined;
-  /** The thread that calls the disk. */
+  /** The actor that is making disk calls. */
   #writer: ActorId = JOURNAL;
 
   constructor(disk: SimulatedDisk, world: World, shape: StoreShape, random: Random) {
@@ -72,7 +72,7 @@ export class KeptDisk implements KeptParts {
       this.#as(JOURNAL, () => world.block(writer, ms));
       if (world.isAlive(writer)) return;
       world.mark(`${writer === JOURNAL ? 'journal' : 'caller'} killed while the disk worked`);
-      // Else the system goes through with the call.
+      // In half of the cases, the call still takes effect after the kill.
       if (random.chance(0.5)) world.effect(writer);
     };
   }
@@ -113,7 +113,7 @@ export class KeptDisk implements KeptParts {
         'only durable positions are evicted',
       );
       world.mark('positions evicted');
-      // The thread may also die before it has told the units.
+      // The thread may also die before it has notified the units.
       world.effect(actor);
     });
   }
@@ -151,7 +151,7 @@ export class KeptDisk implements KeptParts {
     }
   }
 
-  /** The log is closed. False: the journal's thread was killed before it had ended that. */
+  /** Flushes the closed log. Returns false if the journal's thread was killed before it finished. */
   finish(): boolean {
     this.#world.act(JOURNAL, () => this.#journal?.finish());
     return this.#world.isAlive(JOURNAL);

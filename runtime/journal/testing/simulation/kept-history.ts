@@ -1,11 +1,13 @@
-/** What the lives of one log have told, and what the next one may find (protocol.md#durable). */
+/**
+ * Records what each run of a log acknowledged, and checks what the next run recovers (protocol.md#durable).
+ */
 import { assert } from '../../../../shared-memory/assert.ts';
 import type { Position } from '../../../log/log-entry.ts';
 
-/** 'junk', 'trimmed' or, of an entry, its writer and text. */
+/** The content of a position: 'junk', 'trimmed', or an entry's writer and text. */
 export type Held = string;
 
-/** A log as memory has it: what each position from the trim mark to the tail holds. */
+/** The in-memory contents of a log, from the trim mark to the tail. */
 export interface LogContents {
   readonly trimMark: Position;
   readonly tail: Position;
@@ -14,29 +16,29 @@ export interface LogContents {
 
 const SUMMARY = /:summary (\d+)/;
 
-/** The text of an entry that stands for all that lies below `position`. */
+/** Returns the text of a summary entry, which replaces everything below `position` like a checkpoint. */
 export function summaryOf(position: Position): string {
   return `summary ${position}`;
 }
 
 export class KeptHistory {
-  /** Told: the next life has to have it. */
+  /** The acknowledged entries. The next run must recover them. */
   readonly #told = new Map<Position, Held>();
-  /** A client is told that there is nothing any more; or may be, soon. */
+  /** The positions whose trim was acknowledged, and those whose trim has begun. */
   readonly #trimmed = new Set<Position>();
   readonly #trimming = new Set<Position>();
   #toldTrimMark = 0;
-  /** Those that were appended, whether a client was told or not. */
+  /** The summary entries that were appended, whether or not they were acknowledged. */
   readonly #summaries = new Map<Position, string>();
-  /** Where each entry is, for ever. */
+  /** The position of each entry, which must never change. */
   readonly #placed = new Map<Held, Position>();
-  /** What any client may have seen; the disk may have none of it. */
+  /** The log at the end of the last run. Clients may have seen these entries, but they may not be durable. */
   #last: LogContents = { trimMark: 0, tail: 0, held: new Map() };
   #isWhole = false;
-  /** How often something that was seen was lost, as it may be. */
+  /** The number of unacknowledged entries that were lost, which is allowed. */
   lost = 0;
 
-  /** An entry, or what a reader was told of it. */
+  /** Records that an entry was acknowledged to its writer or returned to a reader. */
   tell(position: Position, held: Held): void {
     const before = this.#told.get(position) ?? held;
     assert(before === held, `what is told of a position stays: position=${position}`);
@@ -48,7 +50,7 @@ export class KeptHistory {
     return this.#trimmed.has(position);
   }
 
-  /** A reader finds what was acknowledged, unless a trim of it has begun. */
+  /** Checks that a read returns the acknowledged entry, unless a trim of the entry has begun. */
   checkRead(position: Position, found: Held, trimMark: Position): void {
     const told = this.#told.get(position) ?? found;
     const isGone = found === 'trimmed' && (position < trimMark || this.#trimming.has(position));
@@ -74,14 +76,14 @@ export class KeptHistory {
     this.#toldTrimMark = Math.max(this.#toldTrimMark, position);
   }
 
-  /** The last moment of a life. `isWhole`: the log was closed, with nothing under way; it is there again. */
+  /** Records the end of a run. `isWhole` means a clean close while idle, so nothing may be lost. */
   end(contents: LogContents, isWhole: boolean): void {
     this.#isWhole = isWhole;
     this.#last = contents;
     this.#place(contents);
   }
 
-  /** The first moment of the next one. */
+  /** Checks the recovered log at the start of the next run. */
   begin(contents: LogContents): void {
     const { trimMark, tail, held } = contents;
     const last = this.#last;
@@ -96,7 +98,7 @@ export class KeptHistory {
     const least = this.#toldTrimMark;
     assert(trimMark >= least, `what was told to be trimmed is: ${trimMark}, told ${least}`);
     this.#checkSummary(contents);
-    // The disk is told of a trim first: the client that trims may die before another sees it.
+    // A trim reaches the disk first, and the trimming client may die before any other client sees it.
     const isGone = (position: Position): boolean =>
       position < trimMark || (held.get(position) === 'trimmed' && this.#trimming.has(position));
     for (const [position, told] of this.#told) {
@@ -135,7 +137,7 @@ export class KeptHistory {
     }
   }
 
-  /** What is trimmed is missing unless an entry stands for it. */
+  /** Checks that a recovered summary entry covers the trimmed prefix. */
   #checkSummary({ trimMark, held }: LogContents): void {
     if (trimMark === 0) return;
     let most = 0;
@@ -143,7 +145,7 @@ export class KeptHistory {
       most = Math.max(most, Number(SUMMARY.exec(entry)?.[1] ?? 0));
     };
     for (const entry of held.values()) look(entry);
-    // It was there, and was trimmed by itself.
+    // A summary that was later trimmed individually also counts.
     for (const [position, summary] of this.#summaries) {
       if (held.get(position) === 'trimmed') look(`:${summary}`);
     }

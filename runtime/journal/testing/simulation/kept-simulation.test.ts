@@ -1,4 +1,4 @@
-/** A log that is kept on disk, in the simulator. SEED=n repeats one seed, SEEDS=n runs so many. */
+/** Runs the simulation of an on-disk log. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
 import { suite } from 'uvu';
 import { runSeeds } from '../../../../actors/testing/simulation/simulate-seeds.ts';
 import { amount } from '../../../../shared-memory/testing/amounts.ts';
@@ -26,7 +26,7 @@ const HAPPENED = [
 
 const simulation = suite('simulation of a log on disk');
 
-simulation(`keeps its promises in ${SEEDS} seeds`, () => {
+simulation(`upholds its guarantees in ${SEEDS} seeds`, () => {
   const run = { name: 'log on disk', count: SEEDS, file: import.meta.url, run: simulateKeptLog };
   runSeeds(run).expectMarks(HAPPENED);
 });

@@ -1,7 +1,7 @@
 /**
- * One seed of a log that is kept: some lives, each in a world of its own, on what the one before has left of
- * the disk. A life ends with a loss of power, or with the process, at any moment, also in the middle of a
- * write or sync. Threads die meanwhile, the disk is slow, and it fails.
+ * Simulates an on-disk log for one seed. The log has several runs, each in a new World, on the disk that
+ * the previous run left. A run can end at any moment, even during a write or sync, by power loss or process
+ * exit. During a run, threads die and the disk is slow or fails.
  */
 
 import { clientActor } from '../../../../actors/actor-ids.ts';
@@ -24,7 +24,7 @@ import { type Held, KeptHistory, type LogContents } from './kept-history.ts';
 
 const LIVES = 4;
 const LIFE_MS = 300;
-/** Of threads that are still at it when the log was closed. */
+/** How long threads keep running after the log is closed. */
 const AFTERWARDS_MS = 20;
 const LIVENESS_MS = 5000;
 const STEPS_MAX = 400_000;
@@ -73,7 +73,7 @@ class Seed {
       links: random.pick([['direct'], ['mailbox'], ['direct', 'mailbox']]),
     });
     this.#history.begin(contentsOf(log));
-    // As a reader on another thread would, between any two steps of an eviction.
+    // Check what a reader on another thread would see just before an eviction.
     kept.beforeEviction = (end) => {
       const { sequencer } = log.memory;
       for (let position = sequencer.memoryMark(); position < end; position++) {
@@ -108,7 +108,7 @@ class Seed {
         world.run({ untilMs: world.now() + AFTERWARDS_MS });
       }
     } else {
-      // Perhaps in the middle of a write or sync.
+      // The run may end in the middle of a write or sync.
       world.schedule(Math.max(0, endMs - world.now()), () => {
         end();
         clients.isOver = true;
@@ -121,7 +121,7 @@ class Seed {
     if (this.#history.lost > 0) world.mark('changes lost that no client was told of');
   }
 
-  /** Nothing fails any more: clients that wait go on. */
+  /** Stops all faults and checks that every pending operation completes. */
   #endAll(world: World, clients: KeptClients, kept: KeptDisk): void {
     kept.slowness = 0;
     kept.kills = 0;
