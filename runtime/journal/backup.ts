@@ -35,7 +35,7 @@ const ATTEMPTS_MAX = 3;
 export async function backUp(log: BackupSource, directory: string): Promise<Position> {
   const { path, lock, folder } = await takeDirectory(directory, 'backup');
   try {
-    if (hasStore(path)) throw new Error('there is a store already');
+    if (hasStore(path)) throw new Error('the directory already contains a store');
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const end = await tryBackUp(log, folder);
       if (end !== undefined) return end;

@@ -103,21 +103,24 @@ directoryLock('is held until it is released, even against the same process', asy
   await isFree();
 });
 
-directoryLock('is granted to one of many concurrent callers, and the others name the holder', async () => {
-  // A lock file left by a killed process.
-  writeFileSync(join(directory, 'lock'), JSON.stringify({ pid: 7, host: 'elsewhere' }));
-  const asked = Array.from({ length: 30 }, () => lockDirectory(directory));
-  const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
-  const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-  const errors = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
-  assert.is(held.length, 1);
-  for (const { code, message } of errors) {
-    assert.is(code, 'ERR_LOCKED');
-    assert.match(message, 'already open in this process: holder=this thread ');
-  }
-  await held[0].release();
-  await isFree();
-});
+directoryLock(
+  'is granted to one of many concurrent callers, and the others name the holder',
+  async () => {
+    // A lock file left by a killed process.
+    writeFileSync(join(directory, 'lock'), JSON.stringify({ pid: 7, host: 'elsewhere' }));
+    const asked = Array.from({ length: 30 }, () => lockDirectory(directory));
+    const answers = await within(DEADLINE_MS, 'all answers', Promise.allSettled(asked));
+    const held = answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+    const errors = answers.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
+    assert.is(held.length, 1);
+    for (const { code, message } of errors) {
+      assert.is(code, 'ERR_LOCKED');
+      assert.match(message, 'already open in this process: holder=this thread ');
+    }
+    await held[0].release();
+    await isFree();
+  },
+);
 
 directoryLock('names the process that holds it, and is free once that is killed', async () => {
   const child = await startHolder();

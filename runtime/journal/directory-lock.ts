@@ -120,7 +120,8 @@ async function take(directory: string, use: DirectoryUse, quietMs: number): Prom
     }
     isOwn = true;
     // The previous holder may have deleted the file after this thread opened it.
-    if (!leadsTo(path, await file.stat({ bigint: true }))) throw new Error('it was just released');
+    if (!leadsTo(path, await file.stat({ bigint: true })))
+      throw new Error('the lock was released concurrently');
     // If the store is locked, its holder's lock file was deleted, or the holder is releasing it right now.
     if (await isLocked(join(directory, STORE_NAME))) throw lockedBy({}, directory);
     ftruncateSync(file.fd);
@@ -144,7 +145,7 @@ function writeHolder(file: FileHandle, use: DirectoryUse): void {
 
 /**
  * Clears the contents left by a killed holder and THEN takes the exclusive lock, so that other processes
- * never attribute the lock to the old holder. A shared lock proves that nobody holds the file meanwhile.
+ * never attribute the lock to the old holder. A shared lock proves that the file has no holder meanwhile.
  */
 function tryLockCleared(file: FileHandle): boolean {
   if (!tryLock(file, false)) return false;

@@ -110,10 +110,14 @@ export class KeptStore {
     if (shape === undefined) return { ...options, directory };
     const { backpointers, entryBytesMax } = shape;
     if ((options.backpointers ?? backpointers) !== backpointers) {
-      throw invalid('backpointers', options.backpointers, `${backpointers}, as the store was made`);
+      throw invalid(
+        'backpointers',
+        options.backpointers,
+        `${backpointers}, the value recorded in the store`,
+      );
     }
     if ((options.entryBytesMax ?? entryBytesMax) < entryBytesMax) {
-      const range = `at least ${entryBytesMax}, as the store was made`;
+      const range = `at least ${entryBytesMax}, the value recorded in the store`;
       throw invalid('entryBytesMax', options.entryBytesMax, range);
     }
     // Changing `replicas` keeps the number of chains, and therefore the log's capacity.
@@ -215,7 +219,7 @@ function checkFits(recordBytes: readonly number[], shape: StoreShape, options: L
   // Do not count the first segment, which may be almost entirely trimmed.
   const allowed = limit * (1 + EXCESS_SHARE) + Math.min(limit, EXCESS_BYTES);
   if (bytes - (recordBytes.length > 1 ? recordBytes[0] : 0) <= allowed) return;
-  const text = `what the store holds does not fit into the log: bytes=${bytes}, logBytes=${options.logBytes}`;
+  const text = `the store's contents do not fit into the log: bytes=${bytes}, logBytes=${options.logBytes}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, raise logBytes`);
 }
 

@@ -51,7 +51,8 @@ export async function removeDeadFolder(lock: string, quietMs: number) {
   const holder = await folderHolder(lock, quietMs, names);
   if (holder !== undefined) return holder;
   const foreign = names.find((name) => !REMOVED.test(name));
-  if (foreign !== undefined) throw new Error(`a folder of something else: ${join(lock, foreign)}`);
+  if (foreign !== undefined)
+    throw new Error(`the lock folder has an unknown file: ${join(lock, foreign)}`);
   for (const name of names) rmSync(join(lock, name), { force: true });
   rmdirSync(lock);
   return undefined;

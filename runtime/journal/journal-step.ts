@@ -59,7 +59,10 @@ export class JournalStep {
     const client = this.#client;
     const { sequencer, threads, journalFigures, sharedFile } = client.memory;
     const { batch } = this.batches;
-    assert(this.writer.mark >= sequencer.durableMark(), 'acknowledged positions must not be overwritten');
+    assert(
+      this.writer.mark >= sequencer.durableMark(),
+      'acknowledged positions must not be overwritten',
+    );
     // Read this AFTER collecting, so the batch also records the trims that made space for its entries.
     const trimMark = sequencer.trimMark();
     const ahead = client.tail() - this.writer.mark - batch.positions;

@@ -106,7 +106,10 @@ export class Segments {
    */
   moveHighest(): void {
     const [from, to] = [this.highest, this.#lowestFree()];
-    assert(to < from && from !== this.index, 'only a complete segment is moved, and only to a lower index');
+    assert(
+      to < from && from !== this.index,
+      'only a complete segment is moved, and only to a lower index',
+    );
     const file = this.#file;
     const bytes = new Uint8Array(this.#bytes);
     const count = file.read(bytes, placeOf(from, this.#bytes));

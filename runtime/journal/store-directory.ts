@@ -37,7 +37,7 @@ export function unusable(path: string, cause: unknown): TangoError {
   if (cause instanceof TangoError) return cause;
   const { code, message } = cause as NodeJS.ErrnoException;
   if (isFull(cause as NodeJS.ErrnoException)) {
-    const text = `the disk has no room for a store: directory=${path}`;
+    const text = `the disk has no space for a store: directory=${path}`;
     return new TangoError('ERR_DISK_FULL', text, { cause });
   }
   if (code === 'EIO') {

@@ -103,7 +103,7 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
-    throw new TangoError('ERR_CORRUPT', `no store of tangolog: file=${name}, offset=0`);
+    throw new TangoError('ERR_CORRUPT', `not a tangolog store: file=${name}, offset=0`);
   }
   const format = bytes < SHAPE_BYTES ? undefined : formatOf(block);
   if (format === undefined) {
@@ -111,7 +111,10 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
   }
   if (format > FORMAT) {
     const text = `a later version of tangolog has written the store: file=${name}, format=${format}`;
-    throw new TangoError('ERR_UNSUPPORTED', `${text}, this one reads up to ${FORMAT}: upgrade it`);
+    throw new TangoError(
+      'ERR_UNSUPPORTED',
+      `${text}, this version reads up to ${FORMAT}: upgrade it`,
+    );
   }
   return { format, shape: JSON.parse(block.toString('utf8', TEXT_AT)) as StoreShape };
 }

@@ -31,7 +31,7 @@ export function tryLock(file: FileHandle, isExclusive = true): boolean {
   } catch (cause) {
     const { code = '', message } = cause as NodeJS.ErrnoException;
     if (TAKEN.includes(code)) return false;
-    const text = `the file system of the directory has no locks: ${code} ${message}`;
+    const text = `the directory's file system does not support locks: ${code} ${message}`;
     throw new TangoError('ERR_UNSUPPORTED', text, { cause });
   }
   held.add(file);

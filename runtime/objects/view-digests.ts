@@ -98,7 +98,7 @@ export class ViewDigests {
     const hosted = this.#hosted.get(object);
     if (hosted === undefined || theirs === NO_DIGEST || ours === theirs) return;
     const { name, player } = hosted;
-    const text = 'the view differs from that of another thread: apply() is not deterministic';
+    const text = "the view differs from another thread's view: apply() is not deterministic";
     const where = `object=${name}, position=${covered}, thread=${this.#link.thread}`;
     const details = { object: name, position: covered };
     player.fail(new TangoError('ERR_CORRUPT', `${text}: ${where}`, details));

@@ -93,7 +93,7 @@ export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIn
     }
     return index;
   }
-  const text = `a checkpoint record is not intact: position=${position}`;
+  const text = `a checkpoint record is damaged: position=${position}`;
   throw new TangoError('ERR_CORRUPT', text, { position });
 }
 

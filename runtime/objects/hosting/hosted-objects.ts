@@ -240,5 +240,5 @@ function sameObject<O>(known: HostedObject, type: ObjectType<O>, options: unknow
     throw new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
   }
   if (sameOptions(known.options, options)) return known.object as O;
-  throw invalid('options', options, `those with which ${name} is open in this thread`);
+  throw invalid('options', options, `the same as when this thread first opened ${name}`);
 }

@@ -27,7 +27,7 @@ export function isCorrupt(error: unknown): boolean {
 
 /** The error for a change whose position now holds something else, so it is definitely not in the log. */
 export function lost(cause: unknown): TangoError {
-  const text = 'the log took too long, and the change is not in it';
+  const text = 'the log did not respond in time, and the change was not appended';
   return new TangoError('ERR_TIMEOUT', text, { cause });
 }
 

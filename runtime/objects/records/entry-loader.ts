@@ -104,7 +104,8 @@ export class EntryLoader {
     const { payloadOffset: start, payloadBytes } = reader;
     const payload = { bytes, fields, start, end: start + payloadBytes };
     const copy = () => {
-      if (!this.#place.load(reader)) throw new Error('an entry in the log exceeds the maximum size');
+      if (!this.#place.load(reader))
+        throw new Error('an entry in the log exceeds the maximum size');
       return this.#place.keep();
     };
     return readBatch(new RecordReader(payload, position, copy));

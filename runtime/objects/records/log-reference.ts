@@ -110,6 +110,6 @@ function keyOf(at: LogReference): Position | string {
 
 function found<T>(one: T | undefined, { position, index, update }: LogReference): T {
   if (one !== undefined) return one;
-  const text = `no change is at this place: position=${position}, index=${index}, update=${update}`;
+  const text = `the log has no such change: position=${position}, index=${index}, update=${update}`;
   throw new TangoError('ERR_CORRUPT', text, { position });
 }

@@ -127,7 +127,7 @@ export class RecordReader {
 
   corrupt(what: string): TangoError {
     const { position } = this;
-    const text = `an entry of the objects is not intact: position=${position}, ${what}`;
+    const text = `an entry with object records is damaged: position=${position}, ${what}`;
     return new TangoError('ERR_CORRUPT', text, { position });
   }
 }

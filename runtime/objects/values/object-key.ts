@@ -49,6 +49,6 @@ export function decodeKey(key: ObjectKey): unknown {
 /** Checks the length of a string key, or of the encoding of any other key. */
 function checkLength({ length }: { readonly length: number }): void {
   if (length <= KEY_BYTES_MAX) return;
-  const text = `a key may have at most ${KEY_BYTES_MAX} characters, or bytes: length=${length}`;
+  const text = `a key may have at most ${KEY_BYTES_MAX} characters or encoded bytes: length=${length}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', text);
 }
