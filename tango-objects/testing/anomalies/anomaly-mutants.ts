@@ -1,4 +1,4 @@
-/** Rules of transactions that mutants.test.ts breaks: one for each check that every execution has to pass. */
+/** Mutants of the transaction rules: one for each check that every execution must pass. */
 import type { SeenBy, SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const READ_SET = 'runtime/objects/records/read-set';
@@ -7,25 +7,25 @@ const STALE = /read what .* has changed before it/;
 
 export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
   {
-    what: 'what was read is no part of the decision',
+    what: 'the commit decision ignores the read set',
     file: READ_SET,
     edits: [before('isTouchedBy(record) {', 'return false;')],
     seenBy: hermitage('G2-item', STALE),
   },
   {
-    what: 'a read is hidden from its transaction',
+    what: 'a read is not added to the read set',
     file: TRANSACTION,
     edits: [before('read(participant, key) {', 'return;')],
     seenBy: hermitage('G2-item', STALE),
   },
   {
-    what: 'a scan registers no read',
+    what: 'a scan is not added to the read set',
     file: TRANSACTION,
     edits: [before('read(participant, key) {', 'if (key === undefined) return;')],
     seenBy: hermitage('by entries', STALE),
   },
   {
-    what: 'each client decides by something of its own',
+    what: 'clients decide the same commit differently',
     file: READ_SET,
     edits: [
       before('isTouchedBy(record) {', 'ReadSet.n ??= 0; if (ReadSet.n++ % 3 === 0) return false;'),
@@ -33,7 +33,7 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
     seenBy: hermitage('G2-item', /views of . differ|was told|is lost/),
   },
   {
-    what: 'every change counts as one of what was read',
+    what: 'every change conflicts with every read',
     file: READ_SET,
     edits: [
       before('isTouchedBy(record) {', 'return true;'),
@@ -42,7 +42,7 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
     seenBy: hermitage('no false conflict', /is in conflict with no other/),
   },
   {
-    what: 'what a body has tried stays in its view',
+    what: "a transaction's speculative changes stay in its view",
     file: 'runtime/objects/base/trials',
     edits: [before('takeAllBack() {', 'return;')],
     seenBy: hermitage('by its own will', /views of . differ|its list is/),
@@ -61,14 +61,14 @@ export const ANOMALY_MUTANTS: readonly SeenMutation[] = [
     seenBy: hermitage('G0', /duplicate/),
   },
   {
-    what: 'a transaction begins with the view as it is',
+    what: 'a transaction starts without syncing its view',
     file: 'tango-objects/testing/anomalies/program',
     edits: [['await views.sync()', 'await views.position']],
     seenBy: hermitage('G1b', /realtime/),
   },
 ];
 
-/** Puts `code` before the first statement of a method. */
+/** Returns an edit that inserts `code` at the start of a method. */
 function before(head: string, code: string): [string, string] {
   return [head, `${head} ${code}`];
 }

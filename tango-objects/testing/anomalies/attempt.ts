@@ -1,28 +1,28 @@
-/** What is recorded of one attempt of a transaction. */
+/** The record of one attempt of a transaction. */
 import type { ListOperation } from '../checkers/list-transaction.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
 
-/** 'aborted': by its own will. 'failed': with any other error. */
+/** 'aborted' means that the transaction aborted itself, and 'failed' that it threw any other error. */
 export type Outcome = 'unfinished' | 'committed' | 'conflict' | 'aborted' | 'failed';
 
 export class Attempt {
   readonly spec: TransactionSpec;
-  /** From 0; what follows a conflict is another attempt. */
+  /** Counts from 0. Each retry after a conflict is a new attempt. */
   readonly number: number;
-  /** In half steps of the execution; `begun`: its snapshot is known. */
+  /** Times in half steps of the execution. `begun` is when the snapshot became known. */
   call = 0;
   begun = Number.POSITIVE_INFINITY;
   return = Number.POSITIVE_INFINITY;
   outcome: Outcome = 'unfinished';
-  /** Of the error it has failed with. */
+  /** The code of the error that ended the attempt. */
   code = '';
-  /** Position; -1: none yet. */
+  /** The snapshot position, or -1 if there is none yet. */
   snapshot = -1;
   result: unknown;
   operations: ListOperation[] = [];
-  /** What the view held, without own changes. */
+  /** The lists read from the view, without the attempt's own changes. */
   found = new Map<string, readonly string[]>();
-  /** Keys that it depends on; undefined among them: whole objects. */
+  /** The keys that were read. `undefined` stands for a read of whole objects. */
   readonly reads = new Set<string | undefined>();
 
   constructor(spec: TransactionSpec, number: number) {
@@ -38,7 +38,7 @@ export class Attempt {
     return this.operations.flatMap((one) => (one.type === 'append' ? [String(one.key)] : []));
   }
 
-  /** Begins its body anew. */
+  /** Clears the record before the transaction function runs again. */
   restart(): void {
     this.operations = [];
     this.found = new Map();

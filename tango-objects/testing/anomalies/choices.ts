@@ -1,5 +1,5 @@
 /**
- * Every way to make a few choices, one after the other: depth first, from the beginning each time.
+ * Enumerates all sequences of choices depth first, replaying each sequence from the start.
  *
  *   const choices = new Choices();
  *   do run(choices); while (choices.next());   // run() calls choices.among(n)
@@ -7,11 +7,11 @@
 import { assert } from '../../../shared-memory/assert.ts';
 
 export class Choices {
-  /** The options that are taken, and out of how many. */
+  /** The chosen option and the number of options at each depth. */
   readonly #path: { taken: number; readonly options: number }[] = [];
   #depth = 0;
 
-  /** An integer in [0, options). */
+  /** Returns an integer in [0, options). */
   among(options: number): number {
     if (this.#depth === this.#path.length) this.#path.push({ taken: 0, options });
     const choice = this.#path[this.#depth++];
@@ -19,7 +19,7 @@ export class Choices {
     return choice.taken;
   }
 
-  /** Goes back to the beginning, for the next way; false after the last one. */
+  /** Rewinds for the next sequence. Returns false if all sequences have been tried. */
   next(): boolean {
     this.#depth = 0;
     while (this.#path.length > 0) {

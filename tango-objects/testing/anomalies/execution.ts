@@ -1,4 +1,4 @@
-/** One execution of a scenario: a schedule picks whose program takes the next step. */
+/** One execution of a scenario. A schedule chooses which client's program runs the next step. */
 import { MessageType } from '../../../actors/message.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Attempt } from './attempt.ts';
@@ -9,27 +9,27 @@ import { Program } from './program.ts';
 import type { Placed } from './recorded-map.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
 
-/** How often a client waits for too long although others could go on. */
+/** How often a client's wait may time out while other clients could still run. */
 const PATIENCE_ENDS_MAX = 1;
 const PICKS_MAX = 1000;
 const WORDS = new Map<number, string>(
   Object.entries(MessageType).map(([word, type]) => [type, word]),
 );
 
-/** What an execution wants of the world. */
+/** The dependencies of an execution. */
 export interface World {
-  /** Resolves when everything has happened that promises have waiting. */
+  /** Resolves after all pending promise callbacks have run. */
   settle(): Promise<void>;
-  /** Another sequencer takes over, at once. */
+  /** Synchronously fails over to a new sequencer. */
   replaceSequencer(): void;
 }
 
 export class Execution {
   readonly mode: Mode;
   readonly programs: readonly Program[];
-  /** Who took which step, in words. */
+  /** A readable description of each step. */
   readonly trace: string[] = [];
-  /** What each key was set to in the end, by an observer. */
+  /** The final list of values of each key, as an observer sees it. */
   lists: ReadonlyMap<string, readonly Placed[]> = new Map();
   readonly #choices: Choices;
   readonly #world: World;
@@ -37,7 +37,7 @@ export class Execution {
   #faults: number;
   #patience = PATIENCE_ENDS_MAX;
 
-  /** `hosts`: of the transactions, one each. */
+  /** @param hosts One host for each transaction. */
   constructor(
     mode: Mode,
     hosts: readonly Host[],
@@ -54,7 +54,7 @@ export class Execution {
     this.#faults = mode.fault === 'none' ? 0 : 1;
   }
 
-  /** Until no client can go on. */
+  /** Runs until no client can make a step. */
   async run(): Promise<void> {
     const { programs, mode } = this;
     for (const { host } of programs) host.client.isDriven = false;
@@ -93,19 +93,24 @@ export class Execution {
     this.#end();
   }
 
-  /** What others can do meanwhile makes no difference, or is left out. */
+  /**
+   * Returns true if the next request belongs to the same step, because interleaving there is irrelevant or
+   * not explored.
+   */
   #goesOn({ spec, host: { client } }: Program): boolean {
     const { grain } = this.mode;
     const { state, served } = client;
     const isWhole = grain === 'whole' || grain === 'brief';
-    // For its own entry, which it looks at after a while.
+    // The client is waiting for its own entry, which it polls after a delay.
     if (state === 'waiting') return isWhole && spec.act !== undefined;
-    // Else it wants a turn.
+    // If no request was served, the client is yielding.
     if (grain === 'fine' || state !== 'due' || served === 0) return false;
     return isWhole || served !== MessageType.SEQUENCER_NEXT;
   }
 
-  /** A fault between two requests that are one step. True: it was the program's death. */
+  /**
+   * May inject a fault between two requests of one step. Resolves to true if the fault killed the program.
+   */
   async #hasFailed(program: Program): Promise<boolean> {
     const mayFail = this.#faults > 0 && (this.mode.fault !== 'kill' || isMortal(program));
     if (!mayFail || this.#choices.among(2) === 0) return false;
@@ -141,20 +146,20 @@ export class Execution {
     return this.programs.flatMap(({ attempts }) => attempts);
   }
 
-  /** The last attempt of a transaction. */
+  /** Returns the last attempt of a transaction. */
   of(name: string): Attempt {
     const attempt = this.programs.find(({ spec }) => spec.name === name)?.attempts.at(-1);
     assert(attempt !== undefined, 'each transaction is attempted');
     return attempt;
   }
 
-  /** Whether an attempt took effect: it is in the log, or it has ended well and changed nothing. */
+  /** Returns whether an attempt took effect: its writes are in the log, or it committed without writes. */
   happened(attempt: Attempt): boolean {
     if (attempt.writes.length === 0) return attempt.outcome === 'committed';
     return this.positionOf(attempt) >= 0;
   }
 
-  /** Where it took effect; -1: nowhere. */
+  /** Returns the position at which an attempt took effect, or -1. */
   positionOf({ name }: Attempt): number {
     for (const list of this.lists.values()) {
       const placed = list.find(({ value }) => value.endsWith(` ${name}`));
@@ -163,7 +168,7 @@ export class Execution {
     return -1;
   }
 
-  /** The value of a key in the end. */
+  /** Returns the final value of a key. */
   last(key: string): number | undefined {
     return numberOf(this.lists.get(key)?.at(-1)?.value);
   }

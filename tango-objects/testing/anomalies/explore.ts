@@ -1,4 +1,4 @@
-/** All executions of a scenario in one mode. */
+/** Explores all executions of a scenario in one mode. */
 
 import type { Contents, ExploredLog } from '../../../runtime/testing/exploration/explored-log.ts';
 import { once } from '../../../runtime/testing/papers/scripted-log.ts';
@@ -15,17 +15,20 @@ import { checkExecution, INITIALLY } from './verdict.ts';
 
 const KEYS = 'xy';
 const INITIAL = { x: 10, y: 20 };
-/** Beside the transactions' clients: the one that sets up and replaces sequencers, and observers. */
+/**
+ * The clients besides the transactions' own: an operator that sets up the log and replaces sequencers, and
+ * observers.
+ */
 const OPERATOR = 0;
 const OBSERVERS = 3;
 
 export interface Explored {
   readonly executions: number;
-  /** How often each end was reached, by its word. */
+  /** The number of executions for each outcome label. */
   readonly ends: ReadonlyMap<string, number>;
 }
 
-/** `settle`: resolves when everything has happened that promises have waiting. */
+/** @param settle Resolves after all pending promise callbacks have run. */
 export async function explore(
   scenario: Scenario,
   mode: Mode,
@@ -59,7 +62,7 @@ class Stage {
     this.#log = logFor(scenario.transactions.length + OBSERVERS + 1, layout === 'two objects');
   }
 
-  /** The objects are there, with their first values. */
+  /** Creates the objects with their initial values. */
   async prepare(): Promise<void> {
     const host = this.#host(OPERATOR);
     await host.open(this.#keys);
@@ -69,7 +72,7 @@ class Stage {
     this.#prepared = this.#log.snapshot();
   }
 
-  /** One execution; how it ended. Throws what is wrong, with the steps that led there. */
+  /** Runs one execution and resolves to its outcome label. An error includes the trace of steps. */
   async perform(mode: Mode, choices: Choices, settle: () => Promise<void>): Promise<string> {
     const { transactions, expect, trims = false } = this.#scenario;
     this.#log.changed(this.#log.everything);
@@ -113,7 +116,7 @@ class Stage {
     return host;
   }
 
-  /** Where hosts are partial, one for each object, else one of all. */
+  /** Creates one observer per object for partial hosting, and otherwise one observer of all objects. */
   async #observers(first: number): Promise<Host[]> {
     if (this.#layout !== 'partial hosts') {
       const host = this.#host(first);
@@ -136,8 +139,8 @@ function listOf(host: Host, key: string): readonly Placed[] {
 }
 
 /**
- * The scenario in its modes, or in a brief one in a short run; how many executions these were. Throws when
- * a word is missing or is not to be there.
+ * Explores the scenario in all its modes, or in one brief mode in a short run. Resolves to the number of
+ * executions. Throws if an expected outcome is missing or an unexpected outcome occurs.
  */
 export async function exploreAll(scenario: Scenario, settle: () => Promise<void>): Promise<number> {
   const { name, ends, modes = usualModes(scenario) } = scenario;
@@ -158,8 +161,8 @@ export async function exploreAll(scenario: Scenario, settle: () => Promise<void>
 }
 
 /**
- * Every layout in large steps. Small steps and faults multiply the executions: they are tried where hosts are
- * partial, so that clients have to decide the most.
+ * Returns every layout with coarse steps. Fine steps and faults multiply the executions, so they are used
+ * only with partial hosting, where clients have the most to decide.
  */
 export function modesOf(small: Grain, large: Grain): Mode[] {
   return [
@@ -171,7 +174,7 @@ export function modesOf(small: Grain, large: Grain): Mode[] {
   ];
 }
 
-/** Few executions, each with all of the scenario's ends. */
+/** Returns a mode with few executions that still reaches all of the scenario's outcomes. */
 function briefMode({ transactions, about = 'none' }: Scenario): Mode {
   const grain = transactions.length > 2 ? 'whole' : 'coarse';
   return { layout: 'partial hosts', fault: about, grain };

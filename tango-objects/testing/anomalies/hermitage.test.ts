@@ -1,4 +1,4 @@
-/** The anomalies that Hermitage looks for, and Fekete's: none of them may occur. */
+/** Checks that none of the anomalies from the Hermitage suite and from Fekete's work can occur. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -23,8 +23,10 @@ const settle = (): Promise<void> => new Promise((done) => setImmediate(done));
 const PARTS: Mode = { layout: 'two objects', fault: 'none', grain: 'parts' };
 
 /**
- * The short run has scenarios of two transactions. `atLeast`: executions below which a long run has left
- * something out.
+ * Defines the test of a scenario. A short run includes only scenarios with two transactions.
+ *
+ * @param atLeast The minimum number of executions in a long run. Fewer means that the exploration is
+ *   incomplete.
  */
 function explores(atLeast: number, scenario: Scenario): void {
   const define = scenario.transactions.length > 2 ? inLongRun(hermitage) : hermitage;
@@ -55,7 +57,7 @@ explores(30, {
       keys: 'x',
       *body(s) {
         s.set('x', 101);
-        // The read makes the view try the change out.
+        // The read makes the view apply the change speculatively.
         s.get('x');
         yield;
         throw new BodyAborts('T1 does not want to');
@@ -136,7 +138,7 @@ explores(1_150, {
     },
   ],
   expect(e) {
-    // Neither that each has seen the other, nor that neither has.
+    // If both commit, exactly one of them must have seen the other's write.
     oneOf(bothTold(e), ['20,11', '22,10', 'not both']);
     return happened(e);
   },
@@ -292,11 +294,11 @@ explores(1_000, {
   ],
   expect(e) {
     const t1 = e.of('T1');
-    // Who saw x = 12 finds no 20 any more.
+    // A transaction that saw x = 12 cannot also find the value 20.
     if (t1.result === 12) assert.equal(t1.writes, []);
     return t1.outcome === 'conflict' ? 'conflict' : last(e);
   },
-  // Who is killed changes nothing: then T1 may find 20 and set it.
+  // If T2 is killed before it commits, T1 may find 20 and overwrite it.
   ends: { none: ['conflict', '12,18'], kill: ['conflict', '12,18', '10,0'] },
 });
 
@@ -423,7 +425,7 @@ explores(6, {
   keys: 'z',
   modes: [{ layout: 'partial hosts', fault: 'none', grain: 'parts' }],
   transactions: [{ name: 'T1', body: (s) => s.set('y', s.get('x') ?? 0) }, blind('T2', { z: 1 })],
-  // Every execution is checked for a conflict without a cause.
+  // `checkExecution` already rejects any conflict that has no cause.
   expect: () => 'ended',
   ends: { none: ['ended'] },
 });

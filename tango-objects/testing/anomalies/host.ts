@@ -1,4 +1,4 @@
-/** A client with its views of the scenario's objects, and how a body reads and changes them. */
+/** A client with its views of the scenario's objects, and the API that a transaction uses on them. */
 import { assert } from '../../../shared-memory/assert.ts';
 import type { Attempt } from './attempt.ts';
 import type { Layout } from './mode.ts';
@@ -6,7 +6,7 @@ import { RecordedMap } from './recorded-map.ts';
 import type { SteppedClient } from './stepped-client.ts';
 import type { ScanCall, Session } from './transaction-spec.ts';
 
-/** The value 11, set by T2, is `11 T2`: no value is set twice. */
+/** Parses a stored value. Values include their writer to make them unique: 11 set by T2 is `11 T2`. */
 export function numberOf(text: string): number;
 export function numberOf(text: string | undefined): number | undefined;
 export function numberOf(text: string | undefined): number | undefined {
@@ -29,7 +29,7 @@ export class Host {
     this.#keys = keys;
   }
 
-  /** Opens the objects of some keys. */
+  /** Opens the objects that contain the given keys. */
   async open(keys: string): Promise<void> {
     for (const name of new Set([...keys].map((key) => objectOf(this.#layout, key)))) {
       this.maps.set(name, await this.client.views.object(RecordedMap, name));
@@ -42,14 +42,14 @@ export class Host {
     return map;
   }
 
-  /** What each object's view holds, as text. */
+  /** Returns the content of each view as text. */
   digests(): Map<string, string> {
     return new Map([...this.maps].map(([name, map]) => [name, map.digest()]));
   }
 
   session(attempt: Attempt): Session {
     const own = new Map<string, string[]>();
-    /** `text`: what the production map answers. */
+    /** Records a read and checks it against `text`, the value that the production map returned. */
     const found = (key: string, text: string | undefined): void => {
       const values = this.mapOf(key)
         .listOf(key)
@@ -99,7 +99,7 @@ export class Host {
   }
 }
 
-/** Every key, or by values() every value, as the call tells them. */
+/** Scans a map with the given method. Returns its keys, or its values for `values`. */
 function scanned(map: RecordedMap, by: ScanCall): string[] {
   if (by === 'keys' || by === 'values') return [...map[by]()];
   if (by === 'entries') return [...map].map(([key]) => key);

@@ -1,4 +1,7 @@
-/** Anomalies of transactions over a shared log: real time, unknown outcomes, holes, streams, trims. */
+/**
+ * Checks for anomalies that are specific to a shared log: real-time order, unknown outcomes, holes, streams
+ * and trims.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -16,7 +19,7 @@ const log = suite('log anomalies');
 const inLong = inLongRun(log);
 const settle = (): Promise<void> => new Promise((done) => setImmediate(done));
 
-/** `atLeast`: executions below which a long run has left something out. */
+/** Defines the test of a scenario. `atLeast` is the minimum number of executions in a complete long run. */
 function explores(atLeast: number, scenario: Scenario, define: typeof inLong = log): void {
   define(scenario.name, async () => {
     const executions = await exploreAll(scenario, settle);
@@ -25,12 +28,12 @@ function explores(atLeast: number, scenario: Scenario, define: typeof inLong = l
   });
 }
 
-/** Steps of a transaction's client, in words. */
+/** Returns the trace of one transaction's client. */
 function stepsOf(e: Execution, name: string): string[] {
   return e.trace.filter((step) => step.startsWith(`${name} `)).map((step) => step.slice(3));
 }
 
-/** It died with a token, and nothing of its entry is in the log: a hole. */
+/** Returns true if the client died after getting a token and before writing, which leaves a hole. */
 function leftHole(e: Execution, name: string): boolean {
   return stepsOf(e, name).join().endsWith('SEQUENCER_NEXT,dies');
 }
@@ -303,7 +306,7 @@ explores(
   inLong,
 );
 
-/** Takes a checkpoint and trims all that it replaces. */
+/** Writes a checkpoint and trims everything that it replaces. */
 const COMPACTS: TransactionSpec = {
   name: 'C1',
   body: () => undefined,
@@ -325,7 +328,7 @@ explores(
       {
         name: 'T1',
         *body(s) {
-          // Its snapshot is held from here on; before it is only known.
+          // The snapshot is held only from here on. Until now it was chosen but not held.
           yield;
           s.set('y', 11 + (s.get('x') ?? 0));
         },
@@ -344,7 +347,7 @@ explores(
         'conflict, unfinished',
         'unfinished, committed',
       ],
-      // The body goes on at once there.
+      // In this mode the transaction function runs without a pause.
       failover: ['committed, committed'],
     },
     modes: TRIMS,
@@ -371,7 +374,7 @@ explores(
   inLong,
 );
 
-log('read set overflow: refused before anything is written', async () => {
+log('rejects an oversized read set before writing anything', async () => {
   const { link, views } = new SteppedClient(logFor(1, false), 0, { nowMs: 0 });
   const map = await views.object<TangoMap<string, number>>(TangoMap, 'm');
   const tail = link.client.tail();

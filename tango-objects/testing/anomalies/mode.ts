@@ -1,21 +1,24 @@
-/** In which ways a scenario is run. */
+/** The modes in which a scenario runs. */
 
-/** x in an object, all other keys in another one, or in the same. */
+/**
+ * Whether x shares an object with the other keys. With partial hosts, a client opens only the objects that
+ * it uses.
+ */
 export type Layout = 'one object' | 'two objects' | 'partial hosts';
 
-/** What happens once in an execution, between any two steps. */
+/** A fault that occurs once per execution, between any two steps. */
 export type Fault = 'none' | 'kill' | 'failover';
 
 /**
- * What is a step.
+ * The granularity of steps. A part is the code between two yields of the transaction function.
  *
- *   fine     begin, each part of a body, each request to the log
- *   parts    begin, each part of a body, token, write
- *   coarse   begin with the body, token, write
+ *   fine     begin, each part, each request to the log
+ *   parts    begin, each part, token, write
+ *   coarse   begin with the whole function, token, write
  *   brief    begin with the first part, each further part, commit
- *   whole    begin with the body, commit
+ *   whole    begin with the whole function, commit
  *
- * A fault may also be between any two requests of what is one step.
+ * A fault may also occur between any two requests within a step.
  */
 export type Grain = 'fine' | 'parts' | 'coarse' | 'brief' | 'whole';
 

@@ -1,7 +1,7 @@
 /**
- * A client's transaction, step by step. A body is synchronous, so it cannot be suspended; but its view
- * stands still. To suspend it, it is left by an exception. To go on it is run again from its start, on
- * the same view, one yield further, and has to see what it saw.
+ * Runs a client's transaction step by step. A transaction function is synchronous and cannot be suspended,
+ * so suspension is emulated by throwing. To resume, the function runs again from the start up to the next
+ * yield. The view has not advanced, so the function must read the same values as before.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ListOperation } from '../checkers/list-transaction.ts';
@@ -17,7 +17,7 @@ export class Program {
   readonly spec: TransactionSpec;
   readonly attempts: Attempt[] = [];
   readonly #grain: Grain;
-  /** In half steps: odd at the end of one. */
+  /** Returns the time in half steps. An odd value marks the end of a step. */
   readonly #now: () => number;
   #go: (() => void) | undefined;
 
@@ -28,7 +28,7 @@ export class Program {
     this.#now = now;
   }
 
-  /** 'due': can take a step now. 'waiting': when some time has passed. */
+  /** 'due' means that the program can step now, and 'waiting' that it can step after a delay. */
   get state(): 'due' | 'waiting' | 'ended' {
     const { state, isAlive } = this.host.client;
     if (!isAlive) return 'ended';
@@ -68,7 +68,7 @@ export class Program {
 
   async #attempt(attempt: Attempt): Promise<void> {
     const { views } = this.host.client;
-    // As transact() begins by itself, in a step of its own.
+    // Sync as `transact()` would, but in a separate step.
     attempt.snapshot = await views.sync();
     attempt.begun = this.#now() + 1;
     const { isReadOnly = false } = this.spec;
@@ -90,12 +90,12 @@ export class Program {
     }
   }
 
-  /** Throws SUSPENDED at the yield of that number. */
+  /** Runs the transaction function, and throws SUSPENDED at yield number `yields`. */
   #runBody(attempt: Attempt, yields: number): unknown {
     const before = attempt.operations;
     const { position } = this.host.client.views;
     if (position !== attempt.snapshot) {
-      // A trim has passed the view since it was brought up to date: it was, once more.
+      // A trim passed the view after the sync, so the view has caught up again.
       attempt.snapshot = position;
       attempt.begun = this.#now() + 1;
     }
@@ -121,7 +121,7 @@ function isGenerator(value: unknown): value is Generator<void, unknown> {
   return typeof value === 'object' && value !== null && Symbol.iterator in value && 'next' in value;
 }
 
-/** Opacity: a body that runs again sees what it saw. */
+/** Checks opacity: a rerun of the function must read the same values. */
 function checkSame(before: readonly ListOperation[], now: readonly ListOperation[]): void {
   const common = Math.min(before.length, now.length);
   const was = JSON.stringify(before.slice(0, common));

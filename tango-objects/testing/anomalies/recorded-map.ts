@@ -1,6 +1,6 @@
 /**
- * A TangoMap whose view also keeps, for each key, every value it was set to and where: each key is a
- * list that is appended to, which the checker of strict serializability understands.
+ * A `TangoMap` that also records every value of each key with its position. Each key thus becomes an
+ * append-only list, which is the model of the strict serializability checker.
  */
 
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
@@ -10,7 +10,7 @@ import { TangoMap } from '../../map/tango-map.ts';
 
 export interface Placed {
   readonly value: string;
-  /** Of the entry. */
+  /** The position of the entry that set the value. */
   readonly position: number;
 }
 
@@ -19,17 +19,17 @@ const NOTHING: readonly Placed[] = [];
 export class RecordedMap extends TangoMap<string, string> {
   #lists = new Map<string, Placed[]>();
 
-  /** What the key was set to, as far as this view was played; a body's own changes are not there. */
+  /** Returns the key's values up to this view's position, without speculative changes. */
   listOf(key: string): readonly Placed[] {
     return this.#lists.get(key) ?? NOTHING;
   }
 
-  /** All of this view, as text: equal in each thread at one position. */
+  /** Returns the whole view as text. It is equal in all threads at the same position. */
   digest(): string {
     return JSON.stringify(this.checkpoint());
   }
 
-  /** Within apply() nothing that is read counts as read by a transaction. */
+  /** Reads inside `apply()` are not added to a transaction's read set. */
   protected override apply(operation: never, at: ApplyContext): boolean | undefined {
     const before = this.#versions();
     const result = super.apply(operation, at);
@@ -50,7 +50,7 @@ export class RecordedMap extends TangoMap<string, string> {
     return new Map(entries.map(([key, value]) => [key, { value, version: this.versionOf(key) }]));
   }
 
-  /** The lists, then the map. */
+  /** Emits the lists first, then the map's slices. */
   protected override freeze(): FrozenState {
     const lists = Array.from(this.#lists, ([key, list]) => [key, [...list]]);
     const { slices, ...frozen } = super.freeze();

@@ -1,8 +1,8 @@
-/** What scenarios have in common: simple transactions, and words for what became of them. */
+/** Building blocks of scenarios: simple transactions, and labels for their outcomes. */
 import type { Execution } from './execution.ts';
 import type { Session, TransactionSpec } from './transaction-spec.ts';
 
-/** Sets keys in this order, and reads nothing. */
+/** Returns a transaction that sets keys in the given order without reading. */
 export function blind(name: string, changes: Record<string, number>): TransactionSpec {
   return {
     name,
@@ -16,7 +16,7 @@ export function blind(name: string, changes: Record<string, number>): Transactio
   };
 }
 
-/** Reads keys in this order, and changes nothing. */
+/** Returns a read-only transaction that reads keys in the given order. */
 export function reader(name: string, keys: string): TransactionSpec {
   return {
     name,
@@ -33,30 +33,30 @@ export function reader(name: string, keys: string): TransactionSpec {
   };
 }
 
-/** By reading everything. */
+/** Scans all keys and returns the matching values. */
 export function valuesOf(s: Session, isWanted: (value: number) => boolean): number[] {
   return [...s.scan().values()].filter(isWanted);
 }
 
-/** Who took effect. */
+/** Returns the names of the transactions that took effect. */
 export function happened(e: Execution, names = ['T1', 'T2']): string {
   const those = names.filter((name) => e.happened(e.of(name)));
   return those.length === 0 ? 'none' : those.join(' and ');
 }
 
-/** The result of a transaction that its client was told, as text; else 'nothing'. */
+/** Returns a transaction's result as text if its commit was acknowledged, and otherwise 'nothing'. */
 export function told(e: Execution, name: string): string {
   const { outcome, result } = e.of(name);
   return outcome === 'committed' ? String(result) : 'nothing';
 }
 
-/** The results of T1 and T2, if both took effect and both clients were told; else 'not both'. */
+/** Returns the results of T1 and T2 if both commits were acknowledged, and otherwise 'not both'. */
 export function bothTold(e: Execution): string {
   const isBoth = ['T1', 'T2'].every((name) => e.of(name).outcome === 'committed');
   return isBoth ? `${e.of('T1').result},${e.of('T2').result}` : 'not both';
 }
 
-/** The values of some keys in the end. */
+/** Returns the final values of the given keys. */
 export function last(e: Execution, keys = 'xy'): string {
   return [...keys].map((key) => e.last(key)).join();
 }

@@ -1,25 +1,31 @@
-/** What a scenario is made of: transactions of clients of their own, and what may become of them. */
+/** A scenario: transactions, each on its own client, and their permitted outcomes. */
 import type { Execution } from './execution.ts';
 import type { Fault, Mode } from './mode.ts';
 import type { TransactionSpec } from './transaction-spec.ts';
 
 export interface Scenario {
   readonly name: string;
-  /** x = 10 and y = 20 are there; these may be set, and are absent at first. */
+  /** Additional keys that start out absent. The keys x = 10 and y = 20 always exist. */
   readonly keys?: string;
   readonly transactions: readonly TransactionSpec[];
-  /** Throws when the execution is not as it must be; returns a word for how it ended. */
+  /** Checks an execution, throwing on a violation, and returns a label for its outcome. */
   expect(execution: Execution): string;
-  /** The words that there must be, and no other; with a fault those without one if left out. */
+  /**
+   * The exact set of labels that must occur for each fault. A fault that is omitted uses the labels of
+   * `none`.
+   */
   readonly ends: { readonly none: readonly string[] } & {
     readonly [fault in Fault]?: readonly string[];
   };
-  /** The fault that it is about: a short run has no other. */
+  /** The fault that the scenario is about. A short run uses only this fault. */
   readonly about?: Fault;
-  /** The log is trimmed: a commit may be refused for that. */
+  /** Whether the log is trimmed, which may abort a commit without a conflict. */
   readonly trims?: boolean;
-  /** Without fault also request by request; for two clients. */
+  /** Whether fault-free runs also interleave individual requests. Feasible only for two clients. */
   readonly isFine?: boolean;
-  /** Instead of all layouts and faults, as finely as the number of clients allows. */
+  /**
+   * Overrides the default modes: all layouts and faults, at the finest grain that the number of clients
+   * allows.
+   */
   readonly modes?: readonly Mode[];
 }

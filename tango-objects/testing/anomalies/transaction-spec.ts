@@ -1,38 +1,41 @@
-/** A transaction of a scenario, as it is written down. */
+/** The definition of a transaction in a scenario. */
 import type { Views } from '../../../runtime/objects/views.ts';
 
-/** Ends a body by its own will: nothing of it may ever be seen. */
+/** Thrown by a transaction to abort itself. None of its changes may ever become visible. */
 export class BodyAborts extends Error {}
 
-/** How a body reads and changes: keys are letters, values are numbers. */
+/** The API of a transaction function. Keys are letters and values are numbers. */
 export interface Session {
   get(key: string): number | undefined;
   set(key: string, value: number): void;
-  /** How many keys there are, by the size of each object. */
+  /** Returns the number of keys by adding the `size` of each object. */
   size(): number;
-  /** Reads a key that no client sets: it makes the read set large. */
+  /** Reads a key that no client sets, in order to enlarge the read set. */
   touch(key: string): void;
-  /** All keys with a value, by reading each object as a whole. */
+  /** Returns all keys and values by reading each object as a whole. */
   scan(by?: ScanCall): ReadonlyMap<string, number>;
 }
 
-/** The call of a map that looks at the whole of it. */
+/** The map method to use for a scan. */
 export type ScanCall = 'entries' | 'keys' | 'values' | 'forEach';
 
 export interface TransactionSpec {
   readonly name: string;
-  /** Keys that it touches: where hosts are partial its client has only their objects. All if left out. */
+  /**
+   * The keys that the transaction uses; all by default. With partial hosts, its client opens only their
+   * objects.
+   */
   readonly keys?: string;
   readonly isReadOnly?: boolean;
-  /** Further attempts after a conflict; 0 if left out. */
+  /** The number of retries after a conflict. The default is 0. */
   readonly retries?: number;
-  /** If left out, its client may be killed. */
+  /** Set to false to exempt the client from kills. */
   readonly isMortal?: false;
   /**
-   * May be a generator function: a yield is where others may go on, in the middle of the body. Runs
-   * again from the start.
+   * The transaction function. It may be a generator, in which case other clients can run at each yield. It
+   * is rerun from the start to resume.
    */
   body(session: Session): unknown;
-  /** In place of the body: something else that a client does. */
+  /** An action that the client performs instead of a transaction. */
   act?(views: Views): Promise<unknown>;
 }

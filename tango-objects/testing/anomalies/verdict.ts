@@ -1,4 +1,4 @@
-/** What must hold of every execution of every scenario. */
+/** The checks that every execution of every scenario must pass. */
 
 import type { Transaction } from '../checkers/list-transaction.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
@@ -9,7 +9,7 @@ import type { Placed } from './recorded-map.ts';
 
 export const INITIALLY = 'T0';
 
-/** Throws what is wrong. `hosts`: those that live, all played up to the end of the log. */
+/** Throws on any violation. `hosts` are the live hosts, all played to the end of the log. */
 export function checkExecution(execution: Execution, hosts: readonly Host[], trims: boolean): void {
   checkViews(hosts);
   for (const attempt of execution.attempts) checkOutcome(execution, attempt, trims);
@@ -17,7 +17,7 @@ export function checkExecution(execution: Execution, hosts: readonly Host[], tri
   if (verdict !== 'ok') throw new Error(explanation);
 }
 
-/** Views of one object at one position are equal. */
+/** Checks that all views of an object are equal at the same position. */
 function checkViews(hosts: readonly Host[]): void {
   const first = new Map<string, string>();
   for (const host of hosts) {
@@ -30,8 +30,8 @@ function checkViews(hosts: readonly Host[]): void {
 }
 
 /**
- * What a client is told is what the log says, and the log says what its rule says: an attempt takes
- * effect iff nothing that it read was changed from its snapshot on, up to its place.
+ * Checks that the outcome reported to the client matches the log, and that the log follows the commit rule:
+ * an attempt takes effect exactly if nothing that it read changed between its snapshot and its position.
  */
 function checkOutcome(execution: Execution, attempt: Attempt, trims: boolean): void {
   const { name, outcome, code } = attempt;
@@ -51,7 +51,7 @@ function checkOutcome(execution: Execution, attempt: Attempt, trims: boolean): v
   }
 }
 
-/** By others, of what the attempt has read. */
+/** Returns other transactions' changes to the attempt's read set since its snapshot. */
 function changesSince(execution: Execution, { name, reads, snapshot }: Attempt): Placed[] {
   const keys = reads.has(undefined) ? [...execution.lists.keys()] : [...reads];
   return keys
@@ -82,8 +82,8 @@ function historyOf(execution: Execution): Transaction[] {
 }
 
 /**
- * The attempt, and what it read alone: whatever becomes of it, that is one snapshot, taken when it
- * began (opacity).
+ * Returns the attempt, plus a read-only transaction with its reads. Whatever the outcome, the reads must
+ * come from one snapshot, taken when the attempt began (opacity).
  */
 function transactionsOf(attempt: Attempt): Transaction[] {
   const { name, call, begun, operations, outcome, found } = attempt;

@@ -1,4 +1,4 @@
-/** A task that awaits one call after the other leaves the thread to others now and then. */
+/** A task that awaits calls in a loop must periodically yield to the event loop. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -18,7 +18,9 @@ const logs = new OpenedLogs({ logBytes: 2 ** 25 });
 
 calls.after.each(() => logs.close());
 
-/** Whether a timer runs while the call is awaited again and again, whatever comes of it. */
+/**
+ * Resolves to whether a timer fires while the call is awaited in a loop, regardless of the call's outcome.
+ */
 async function letsTimersRun(call: () => unknown): Promise<boolean> {
   let hasRun = false;
   const timer = setTimeout(() => {
@@ -31,7 +33,7 @@ async function letsTimersRun(call: () => unknown): Promise<boolean> {
     }
     return hasRun;
   } catch {
-    // It has thrown instead: there is nothing to await.
+    // The call threw synchronously, so there is nothing to await.
     return true;
   } finally {
     clearTimeout(timer);
@@ -49,7 +51,7 @@ async function starving(all: Readonly<Record<string, Calls>>): Promise<string[]>
 }
 
 for (const link of LINKS) {
-  calls(`leave timers their turn in a loop: ${link}`, async () => {
+  calls(`async calls in a loop do not starve timers: ${link}`, async () => {
     const tango = await logs.open({ link });
     const all = await promisedCalls(tango);
     assert.equal(await starving(all), []);
@@ -58,7 +60,7 @@ for (const link of LINKS) {
   });
 }
 
-inLongRun(calls)('keep nothing of the async context of their callers', async () => {
+inLongRun(calls)('async calls do not retain the async context of their callers', async () => {
   const contexts = new AsyncLocalStorage<object>();
   const kept = new Map<string, WeakRef<object>>();
   const inContext = <T>(name: string, call: () => T): T => {
@@ -73,7 +75,7 @@ inLongRun(calls)('keep nothing of the async context of their callers', async () 
       await inContext(`${name}.${method}`, async () => call()).catch(() => {});
     }
   }
-  // Timers that go off once have theirs until then.
+  // One-shot timers retain their context until they fire.
   for (let look = 0; look < LOOKS_MAX && kept.size > 0; look++) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     heapBytes();
@@ -82,7 +84,7 @@ inLongRun(calls)('keep nothing of the async context of their callers', async () 
   assert.equal([...kept.keys()], []);
 });
 
-calls('are all known here', async () => {
+calls('every public async method is covered', async () => {
   const all = await promisedCalls(await logs.open());
   const unknown: string[] = [];
   for (const [name, methods] of declaredPromises()) {
@@ -97,7 +99,7 @@ const DECLARED = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) (\
 const PROMISED =
   /^ {4}(\[?[\w.]+\]?)(?:<.*>)?\(.*\): .*\b(?:Promise|AsyncBodyRefused|AsyncIterable|AsyncGenerator)\b/;
 
-/** The names of public methods that promise something, by the class or interface that declares them. */
+/** Returns the names of the public async methods, keyed by the declaring class or interface. */
 function declaredPromises(): Map<string, Set<string>> {
   const read = (path: string): string =>
     readFileSync(new URL(`../../../${path}.d.ts`, import.meta.url), 'utf8');
@@ -110,7 +112,7 @@ function declaredPromises(): Map<string, Set<string>> {
       if (exported.has(name)) found.set(name, new Set([...(found.get(name) ?? []), ...methods]));
     }
   }
-  // What an object is made with; its own calls come from there.
+  // `ObjectBinding` only implements the objects' own methods, which are already covered.
   found.delete('ObjectBinding');
   return found;
 }
@@ -118,7 +120,7 @@ function declaredPromises(): Map<string, Set<string>> {
 function declaredIn(text: string): [name: string, methods: string[]][] {
   const found: [name: string, methods: string[]][] = [];
   let isInternal = false;
-  // Parameters with fields take several lines.
+  // Collapse object-typed parameters, which span several lines.
   for (const line of text.replace(/\{\n(?: {8}.*\n)+ {4}\}/g, '{}').split('\n')) {
     const [, name] = DECLARED.exec(line) ?? [];
     if (name !== undefined) found.push([name, []]);

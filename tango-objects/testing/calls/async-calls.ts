@@ -1,4 +1,4 @@
-/** For tests: every public call that returns a promise, as it may be made again and again. */
+/** A repeatable invocation of every public method that returns a promise. */
 import type { Job } from '../../jobs/job.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import { attach, type Tango } from '../../tango.ts';
@@ -6,7 +6,7 @@ import type { TangoSnapshot } from '../../tango-snapshot.ts';
 
 export type Calls = Readonly<Record<string, () => unknown>>;
 
-/** By the class or interface that declares them. */
+/** Returns the calls, keyed by the declaring class or interface. */
 export async function promisedCalls(tango: Tango): Promise<Record<string, Calls>> {
   const position = await tango.log.append(new Uint8Array(1));
   const closed = await attach(tango.handle);
@@ -23,17 +23,17 @@ export async function promisedCalls(tango: Tango): Promise<Record<string, Calls>
   };
 }
 
-/** It may be told to end more than once. */
+/** Closing is idempotent, so these calls are repeatable. */
 function endOf(one: AsyncDisposable & { close(): Promise<void> }): Calls {
   return { close: () => one.close(), '[Symbol.asyncDispose]': () => one[Symbol.asyncDispose]() };
 }
 
-/** What a caller without types might pass. */
+/** Casts an invalid argument, as an untyped caller might pass it. */
 function wrong<T>(value?: unknown): T {
   return value as T;
 }
 
-/** The next element, from the beginning again after the last one. */
+/** Returns a call that fetches the next element and restarts after the last. */
 function nextOf(iterable: () => AsyncIterable<unknown>): () => unknown {
   let iterator = iterable()[Symbol.asyncIterator]();
   return () => {
@@ -44,7 +44,7 @@ function nextOf(iterable: () => AsyncIterable<unknown>): () => unknown {
   };
 }
 
-/** What cannot be undone is refused. */
+/** Irreversible calls get invalid arguments, so that they are rejected. */
 function tangoCalls(tango: Tango, position: number): Calls {
   return {
     actorStats: () => tango.actorStats(),

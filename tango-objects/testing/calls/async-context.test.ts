@@ -1,4 +1,4 @@
-/** Code of the application runs in the async context (AsyncLocalStorage) of the call that it belongs to. */
+/** Application callbacks must run in the async context (`AsyncLocalStorage`) of the call that passed them. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,7 +9,7 @@ import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const LATEST_MS = 20_000;
 const REQUESTS = 40;
-/** From the third conflict on there is a pause before a body runs again. */
+/** Enough conflicts to include a backoff, which starts with the third conflict. */
 const CONFLICTS = 4;
 
 const context = suite('async context');
@@ -19,7 +19,7 @@ const requests = new AsyncLocalStorage<number>();
 context.after.each(() => logs.close());
 
 for (const link of LINKS) {
-  context(`a body has that of its caller, whenever it runs: ${link}`, async () => {
+  context(`every attempt of a transaction runs in the context of its caller: ${link}`, async () => {
     const tango = await logs.open({ link });
     const map = await tango.map<string, number>('m');
     const its = await (await logs.attach(tango)).map<string, number>('m');
@@ -32,7 +32,7 @@ for (const link of LINKS) {
         map.setSync('own', i);
       });
     const all = seen.map((_, i) => requests.run(i, request, i));
-    // It waits for what was called before, and takes it to its end.
+    // The synchronous call drives all earlier calls to completion.
     requests.run(-1, () => map.setSync('blocking', 1));
     await within(LATEST_MS, 'all requests', Promise.all(all));
     assert.equal(
@@ -42,7 +42,7 @@ for (const link of LINKS) {
   });
 }
 
-context('until() looks in that of its caller', async () => {
+context('until() runs its callback in the context of its caller', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const seen = new Set<number | undefined>();
@@ -58,7 +58,7 @@ context('until() looks in that of its caller', async () => {
   assert.equal([...seen], [1]);
 });
 
-context('the signal of a lost lock calls in that of the code that asked for it', async () => {
+context('the signal of a lost lock fires in the context that requested the signal', async () => {
   const tango = await logs.open();
   const hold = await (await tango.lock('l')).acquire();
   const heard = requests.run(1, () => {

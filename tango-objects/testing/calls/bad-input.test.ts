@@ -1,4 +1,4 @@
-/** What no object accepts is refused by name, before anything is appended. */
+/** Invalid arguments must be rejected with an error that names them, before anything is appended. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -12,10 +12,10 @@ const input = suite('bad input');
 
 input.after.each(() => logs.close());
 
-/** A call with an argument that is wrong, and the word of the message that names it. */
+/** The word that the error message must contain, and a call with an invalid argument. */
 type BadCall = readonly [argument: string, call: () => unknown];
 
-/** What a caller without types might pass. */
+/** Casts an invalid argument, as an untyped caller might pass it. */
 function wrong<T>(value: unknown): T {
   return value as T;
 }
@@ -125,7 +125,7 @@ for (const [name, callsOf] of Object.entries({
   'locks, nodes, ledgers': coordinationCalls,
   tango: tangoCalls,
 })) {
-  input(`${name}: a wrong argument is named, and nothing appended`, async () => {
+  input(`${name}: names an invalid argument and appends nothing`, async () => {
     const tango = await logs.open();
     const calls = await callsOf(tango);
     const tail = tango.log.tailSync();
@@ -138,7 +138,7 @@ for (const [name, callsOf] of Object.entries({
   });
 }
 
-input('options that are undefined are as if they were left out', async () => {
+input('treats undefined options as omitted', async () => {
   const tango = await logs.open({ storageUnits: undefined, signal: undefined });
   const options: { signal: AbortSignal | undefined } = { signal: undefined };
   const queue = await tango.queue<number>('queue');
@@ -162,7 +162,7 @@ input('options that are undefined are as if they were left out', async () => {
   assert.ok(count >= 4);
 });
 
-input('in history every change is told to be one', async () => {
+input('rejects changes to a historical view with ERR_UNSUPPORTED', async () => {
   const tango = await logs.open();
   const ledgers = await tango.ledgers('ledgers');
   const ledger = await ledgers.create();

@@ -1,4 +1,4 @@
-/** An error's stack leads to the line of the application that made the call. */
+/** An error's stack trace must include the application code that made the call. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -10,7 +10,7 @@ const callers = suite('callers in stacks');
 const PAYLOAD = new Uint8Array(4000);
 const TEXT = 'x'.repeat(4000);
 
-/** Calls that fail: at once, after a while, in another thread, and when the log is full. */
+/** Returns calls that fail immediately, after a delay, in another thread, or when the log is full. */
 function calls(tango: Tango): Record<string, () => Promise<unknown>> {
   const endless = async (call: (i: number) => unknown): Promise<void> => {
     for (let i = 0; ; i++) await call(i);
@@ -44,7 +44,7 @@ function calls(tango: Tango): Record<string, () => Promise<unknown>> {
 }
 
 for (const link of LINKS) {
-  callers(`are there, ${link}`, async () => {
+  callers(`stack traces include the caller, ${link}`, async () => {
     const logs = new OpenedLogs({
       logBytes: 1 << 20,
       entryBytesMax: 4096,

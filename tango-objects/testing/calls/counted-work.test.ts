@@ -1,6 +1,6 @@
 /**
- * What a call takes does not depend on what lies beside its job: entries that are loaded, bytes that are
- * decoded and states that are asked for are counted, with few neighbours and with many.
+ * The cost of a call must not depend on unrelated data. These tests count loaded entries, decoded bytes and
+ * requested states, with little and with much unrelated data.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -17,9 +17,9 @@ const logs = new OpenedLogs({ logBytes: 32 * 2 ** 20, compaction: false });
 work.after.each(() => logs.close());
 
 interface Work {
-  /** Entries. */
+  /** The number of entries loaded. */
   readonly loaded: number;
-  /** Bytes of values. */
+  /** The number of value bytes decoded. */
   readonly decoded: number;
 }
 
@@ -33,7 +33,7 @@ async function workOf(call: () => unknown): Promise<Work> {
     return tryLoad.apply(this, args);
   };
   ValueDecoder.prototype.decode = function (bytes, start, end, first) {
-    // With `first` it reads a few properties, however long the value is.
+    // With `first`, only a few properties are decoded, regardless of the value's size.
     if (first === undefined) decoded += end - start;
     return decode.call(this, bytes, start, end, first);
   };
@@ -46,7 +46,7 @@ async function workOf(call: () => unknown): Promise<Work> {
   }
 }
 
-/** With ten times the neighbours it takes the same, give or take a few entries. */
+/** Asserts that the cost is the same, within a few entries, with much more unrelated data. */
 function expectSame(few: Work, many: Work): void {
   const text = `${JSON.stringify(few)}, with many neighbours ${JSON.stringify(many)}`;
   assert.ok(few.decoded > 0, text);
@@ -60,12 +60,12 @@ async function withObjects(count: number): Promise<Tango> {
   return tango;
 }
 
-work('opening one of many objects after a checkpoint', async () => {
+work('the cost of opening an object after a checkpoint is independent of the number of objects', async () => {
   const opening = async (count: number): Promise<Work> => {
     const tango = await withObjects(count);
     await tango.checkpoint();
     const other = await logs.attach(tango);
-    // The first one reads which objects the checkpoint has.
+    // The first open reads the checkpoint's list of objects.
     await other.counter('c1');
     await other.sync();
     return workOf(async () => assert.is((await other.counter('c2')).value, 1));
@@ -73,7 +73,7 @@ work('opening one of many objects after a checkpoint', async () => {
   expectSame(await opening(30), await opening(300));
 });
 
-work('opening an object in a log with many checkpoints, now and in the past', async () => {
+work('the cost of opening a current or historical object is independent of the number of checkpoints', async () => {
   const opening = async (checkpoints: number): Promise<[now: Work, past: Work, feed: Work]> => {
     const tango = await withObjects(10);
     for (let i = 0; i < checkpoints; i++) await tango.checkpoint();
@@ -93,7 +93,7 @@ work('opening an object in a log with many checkpoints, now and in the past', as
   for (const [i, many] of (await opening(40)).entries()) expectSame(few[i], many);
 });
 
-inLongRun(work)('opening an object with few changes, of which one was just now', async () => {
+inLongRun(work)('the cost of opening a rarely changed object is independent of changes to other objects', async () => {
   const opening = async (changes: number): Promise<Work> => {
     const tango = await logs.open();
     const [busy, quiet] = [await tango.counter('busy'), await tango.counter('quiet')];
@@ -106,11 +106,11 @@ inLongRun(work)('opening an object with few changes, of which one was just now',
   assert.ok((await opening(70_000)).loaded < 50, 'it goes from entry to entry');
 });
 
-/** Tells how often it was asked for its state. */
+/** An object that counts the calls of `checkpoint()`. */
 class Asked extends TangoObject<number> {
   static count = 0;
   static isSlow = false;
-  /** What a view adds to each change: differs between threads if it is not 0. */
+  /** An offset that `apply()` adds to each change. A nonzero value makes views diverge. */
   static error = 0;
   #value = 0;
 
@@ -147,7 +147,7 @@ async function openAsked(tango: Tango): Promise<Asked[]> {
 }
 
 inLongRun(work)(
-  'a checkpoint asks few objects for their states in a turn of the event loop',
+  'a checkpoint collects only a few object states per event-loop tick',
   async () => {
     const tango = await logs.open();
     const all = await openAsked(tango);
@@ -166,7 +166,7 @@ inLongRun(work)(
       const ended = tango.checkpoint();
       const begun = Asked.count;
       while (Asked.count < begun + CHANGED) await new Promise((resolve) => setImmediate(resolve));
-      // They change while others are asked, and have to be asked first.
+      // These objects change during the collection, so their states must be collected before the change.
       for (let i = 0; i < CHANGED; i++) await all[OBJECTS - 1 - i].add(1);
       const covered = await ended;
       const changes = new Map<string, number>();
@@ -190,7 +190,7 @@ inLongRun(work)(
   },
 );
 
-work('a mark asks few views for their digests at once, and every one in time', async () => {
+work('a mark makes views compute their digests incrementally, and all of them eventually', async () => {
   const tango = await logs.open();
   const all = await openAsked(tango);
   const other = await logs.attach(tango);

@@ -1,4 +1,7 @@
-/** Programs under the fake timers of test frameworks: nothing waits for a clock that stands, or jumps. */
+/**
+ * The library must not hang under the fake timers of test frameworks, whether their clock is frozen or
+ * jumps.
+ */
 import { mock } from 'node:test';
 import { install } from '@sinonjs/fake-timers';
 import { suite } from 'uvu';
@@ -10,7 +13,7 @@ const DEADLINE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
 interface Fakes {
-  /** The fake clock goes on by that. */
+  /** Advances the fake clock by `ms`. */
   tick(ms: number): void;
   remove(): void;
 }
@@ -20,7 +23,8 @@ const FRAMEWORKS: Record<string, () => Fakes> = {
     mock.timers.enable();
     return { tick: (ms) => mock.timers.tick(ms), remove: () => mock.timers.reset() };
   },
-  // What vitest and jest have. They leave Node itself its nextTick(): without, no socket ever opens.
+  // The library behind vitest and jest. They do not fake `nextTick()`, without which Node cannot open
+  // sockets.
   '@sinonjs/fake-timers': () => {
     const clock = install({ toNotFake: ['nextTick'] });
     return { tick: (ms) => void clock.tick(ms), remove: () => clock.uninstall() };
@@ -31,7 +35,7 @@ const fakeTimers = suite('fake timers');
 
 for (const [name, fake] of Object.entries(FRAMEWORKS)) {
   for (const link of LINKS) {
-    fakeTimers(`of ${name} hang nothing: ${link}`, async () => {
+    fakeTimers(`nothing hangs under the fake timers of ${name}: ${link}`, async () => {
       const logs = new OpenedLogs({ logBytes: 4 << 20, link, sessionTimeoutMs: 5000 });
       const fakes = fake();
       try {

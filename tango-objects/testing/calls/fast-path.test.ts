@@ -1,4 +1,4 @@
-/** Whatever closes the fast path of a thread's changes, it opens again once the cause is gone. */
+/** Whatever closes a thread's fast path, the path must reopen once the cause is gone. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const logs = new OpenedLogs({ link: 'direct', logBytes: LOG_BYTES, entryBytesMax
 
 fastPath.after.each(() => logs.close());
 
-/** Makes changes until one finds the fast path open, and the lane takes it. */
+/** Makes changes until the fast path is open and the lane accepts a change. */
 async function untilFast(tango: Tango): Promise<void> {
   const { fastPath: path, line, client } = viewsOf(tango);
   const counter = await tango.counter('probe');
@@ -102,7 +102,7 @@ fastPath('after a full disk', async () => {
   await untilFast(tango);
 });
 
-fastPath('in a store whose checkpoint has a dropped object', async () => {
+fastPath('in a store whose checkpoint contains a dropped object', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-fast-'));
   const options = { directory, logBytes: LOG_BYTES, durability: 'later' } as const;
   try {

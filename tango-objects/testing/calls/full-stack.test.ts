@@ -8,11 +8,11 @@ const logs = new OpenedLogs();
 
 fullStack.after.each(() => logs.close());
 
-/** So near its end, an append may or may not fit. */
+/** Within this many frames of a stack overflow, an append may or may not succeed. */
 const FRAMES = 60;
 
 inLongRun(fullStack)(
-  'a call that finds no room on the stack keeps no other from the log',
+  'a stack overflow during an append does not block other appends',
   async () => {
     const tango = await logs.openWithThreads();
     const other = await logs.attach(tango);
@@ -20,7 +20,7 @@ inLongRun(fullStack)(
     const append = (): number => tango.log.appendSync(payload, { streams: [5] });
     for (let i = 0; i < 5000; i++) append();
     let refused = 0;
-    /** Returns how many calls were below this one. */
+    /** Returns the number of frames that fit below this call. */
     const recurse = (): number => {
       let below = 0;
       try {

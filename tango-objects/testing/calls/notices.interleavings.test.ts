@@ -1,7 +1,8 @@
 /**
- * Each condition that stands against the straight way, in every order of accesses (protocol.md#notices): once
- * a thread has raised it and found the sequencer's lock free, no further position is granted. CASE= runs
- * those with it in their name; notice-mutants.ts has the ways to get it wrong.
+ * Tests each condition that closes the fast path under every interleaving of memory accesses
+ * (protocol.md#notices). Once a thread has set the condition and found the sequencer's lock free, no
+ * further position may be granted. `CASE=` selects tests by name. The matching mutants are in
+ * notice-mutants.ts.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -36,7 +37,7 @@ const SIZES = {
   epochsMax: 2,
 };
 const WRITER = 1;
-/** An incarnation. */
+/** The incarnation of the other thread. */
 const OTHER = 9;
 const MOVED = -1;
 const EPOCH = 1;
@@ -50,7 +51,7 @@ const EMPTY = {
   term: 0,
 };
 
-/** False: it could not be raised at that moment. */
+/** Sets a condition. Returns false if the condition could not be set at that moment. */
 type Raise = (memory: LogMemory) => unknown;
 
 const CONDITIONS: Readonly<Record<string, Raise>> = {
@@ -71,16 +72,22 @@ const CONDITIONS: Readonly<Record<string, Raise>> = {
   },
   'another thread goes first': ({ views }) => views.goFirst(OTHER, ANY_STREAM, () => true),
   'a checkpoint is asked for': ({ views }) => views.ask(1),
-  // In one step: each of the writer's attempts at the lock would tell two apart.
+  // Use a single step, because each of the writer's lock attempts would otherwise add interleavings.
   'the log has moved': ({ sequencer }) => sequencer.tryLock(MOVED) && sequencer.isLockedForEver(),
 };
 
-/** For what reads only words that no thread changes: sizes, the projection, incarnations. */
+/**
+ * Runs `body` without recording its accesses. It may read only constant words: sizes, the projection,
+ * incarnations.
+ */
 function unwatched<T>(body: () => T): T {
   return recording((access) => access.perform(), body);
 }
 
-/** Of a thread that holds something under its session. It has no views, and all the room it needs. */
+/**
+ * Creates the fast path of a thread that holds something under its session. The thread has no views and
+ * unlimited space.
+ */
 function fastPathOn(buffers: LogBuffers): FastPath {
   const memory = unwatched(() => new LogMemory(buffers));
   const flight = new Flight(memory.threads, WRITER);
@@ -107,7 +114,10 @@ function fastPathOn(buffers: LogBuffers): FastPath {
   } as unknown as FastPathContext);
 }
 
-/** Adds to `tails` those at which the writer was stopped. */
+/**
+ * Builds the program that races a writer against `raise`. Adds the tail at which the writer was stopped to
+ * `tails`.
+ */
 function against(raise: Raise, tails: Set<number>): Program {
   const { buffers, memory: after } = smallLog(SIZES);
   after.threads.claim(WRITER, WRITER + 1);
@@ -115,7 +125,7 @@ function against(raise: Raise, tails: Set<number>): Program {
     threads: {
       writer: () => {
         const fastPath = fastPathOn(buffers);
-        // The first change looks at everything, the second at the notices alone.
+        // The first change checks every condition; the second checks only the notices.
         for (const number of [1, 2]) if (fastPath.tryOpen()) fastPath.append(EMPTY, number);
       },
       other: () => {
@@ -134,7 +144,7 @@ function against(raise: Raise, tails: Set<number>): Program {
 }
 
 for (const [what, raise] of Object.entries(CONDITIONS)) {
-  notices(`no change takes the straight way once ${what}`, () => {
+  notices(`no change takes the fast path once ${what}`, () => {
     const tails = new Set<number>();
     explore(what, () => against(raise, tails), { kills: 1 });
     assert.equal([...tails].sort(), [0, 1, 2], 'before, between and after the changes');

@@ -1,4 +1,4 @@
-/** What it takes to read something follows from what is read, and not from what lies beside it. */
+/** The cost of a read must depend on the data that is read, and not on neighbouring data. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
@@ -11,7 +11,7 @@ const logs = new OpenedLogs({ logBytes: 2 ** 25, compaction: false, link: 'direc
 
 costs.after.each(() => logs.close());
 
-/** How many bytes of entries are copied while `body` runs. */
+/** Resolves to the number of entry bytes copied while `body` runs. */
 async function bytesCopied(body: () => unknown): Promise<number> {
   const { load } = PayloadCopy.prototype;
   let bytes = 0;
@@ -30,7 +30,7 @@ async function bytesCopied(body: () => unknown): Promise<number> {
 
 const COUNT = 5000;
 const VALUE = 'x'.repeat(50);
-/** Less than a stretch between two signposts for each value, and the one before. */
+/** The maximum bytes copied per value: its own span between two signposts, and the preceding span. */
 const A_VALUE_MAX = 4200;
 
 const WRITERS: readonly (readonly [string, (tango: Tango, set: (i: number) => void) => void])[] = [
@@ -52,7 +52,7 @@ const WRITERS: readonly (readonly [string, (tango: Tango, set: (i: number) => vo
 
 for (const [how, write] of WRITERS) {
   for (const entryBytesMax of someOf([2 ** 16, 2 ** 20], 1)) {
-    costs(`a value in the log is read without the others of ${how}, ${entryBytesMax}`, async () => {
+    costs(`reading a value from the log does not copy the other values of ${how}, ${entryBytesMax}`, async () => {
       const tango = await logs.open({ entryBytesMax });
       const map = await tango.map<number, string>('m', { values: 'log' });
       const ledgers = await tango.ledgers('l');
@@ -62,7 +62,7 @@ for (const [how, write] of WRITERS) {
       write(tango, (i) => promises.push(ledgers.append(ledger, Buffer.from(`${i}`))));
       await Promise.all(promises);
       assert.is(map.size, COUNT);
-      // The first one finds out where the others are, once for each entry or transaction.
+      // The first read indexes the other values, once for each entry or transaction.
       const reads = Array.from({ length: 50 }, (_, i) => (i * 997) % COUNT);
       const readAll = (): void => {
         for (const i of reads) {
@@ -78,7 +78,7 @@ for (const [how, write] of WRITERS) {
 }
 
 inLongRun(costs)(
-  'a thread that moves the values of a transaction reads each of them by itself',
+  'relocation reads each value of a transaction separately',
   async () => {
     const tango = await logs.open();
     const map = await tango.map<number, string>('m', { values: 'log' });
@@ -93,7 +93,7 @@ inLongRun(costs)(
   },
 );
 
-/** How often the event loop has a turn while `body` runs. */
+/** Resolves to the number of event-loop ticks while `body` runs. */
 async function turnsDuring(body: () => Promise<void>): Promise<number> {
   let turns = 0;
   let isOver = false;
@@ -107,13 +107,13 @@ async function turnsDuring(body: () => Promise<void>): Promise<number> {
   return turns;
 }
 
-/** Longer than the event loop has to wait. */
+/** Spins for longer than the library may block the event loop. */
 function work(): void {
   const endMs = performance.now() + 3;
   while (performance.now() < endMs);
 }
 
-inLongRun(costs)('an iteration over history gives the event loop its turns', async () => {
+inLongRun(costs)('iterating over history yields to the event loop', async () => {
   const tango = await logs.open();
   const map = await tango.map<number, number>('m');
   const stream = 7;
@@ -121,7 +121,7 @@ inLongRun(costs)('an iteration over history gives the event loop its turns', asy
     map.setSync(i, i);
     tango.log.appendSync(Buffer.from('a'), { streams: [stream] });
   }
-  // All changes of one entry.
+  // These changes all go into one entry.
   await Promise.all(Array.from({ length: 20 }, (_, i) => map.set(i, -i)));
   const iterations = {
     entries: () => tango.log.entries(),
@@ -142,7 +142,7 @@ inLongRun(costs)('an iteration over history gives the event loop its turns', asy
   }
 });
 
-inLongRun(costs)('an iteration over the short entries of a ledger does, too', async () => {
+inLongRun(costs)('iterating over short ledger entries yields to the event loop', async () => {
   const ledgers = await (await logs.open()).ledgers('l');
   const ledger = ledgers.createSync();
   const all = Array.from({ length: COUNT }, () => ledgers.append(ledger, new Uint8Array(0)));
@@ -154,7 +154,7 @@ inLongRun(costs)('an iteration over the short entries of a ledger does, too', as
   assert.ok(count === COUNT && turns >= COUNT / 500, `${count} entries, ${turns} turns`);
 });
 
-costs('a reader of one entry after each sync copies no list of the others', async () => {
+costs('reading one entry after each sync does not copy the list of pending entries', async () => {
   const tango = await logs.open({ logBytes: 2 ** 22 });
   const count = 2000;
   for (let i = 0; i < count; i++) tango.log.appendSync(Buffer.from([i]), { streams: [7] });
@@ -179,7 +179,7 @@ costs('a reader of one entry after each sync copies no list of the others', asyn
   assert.ok(copied < 20 * count, `copied: ${copied}`);
 });
 
-costs('the place for an entry is as large as the entries are', async () => {
+costs('the read buffer grows and shrinks with the entry size', async () => {
   const tango = await logs.open({ entryBytesMax: 2 ** 20 });
   const cursor = tango.log.stream(7);
   const sizes: number[] = [];

@@ -11,7 +11,7 @@ const logs = new OpenedLogs({ logBytes: 1 << 20 });
 until.after.each(() => logs.close());
 
 for (const link of ['mailbox', 'direct'] as const) {
-  until(`finds at once what is there, and later what another client sets: ${link}`, async () => {
+  until(`resolves for existing data and for later changes by another client: ${link}`, async () => {
     const tango = await logs.open({ link });
     const other = await logs.attach(tango);
     const map = await tango.map<string, number>('m');
@@ -27,7 +27,7 @@ for (const link of ['mailbox', 'direct'] as const) {
   });
 }
 
-until('runs a transaction until that finds what it wants', async () => {
+until('reruns a transaction until it returns a value', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const queue = await tango.queue<string>('q');
@@ -45,7 +45,7 @@ until('runs a transaction until that finds what it wants', async () => {
   assert.equal([...queue], ['two']);
 });
 
-until('ends with the signal, with what the look throws, and with the log', async () => {
+until('rejects when the signal aborts, the callback throws, or the log closes', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const never = (): number | undefined => map.get('x');
@@ -53,7 +53,7 @@ until('ends with the signal, with what the look throws, and with the log', async
   const aborted = codeOf(() => tango.until(never, { signal: stop.signal }));
   stop.abort();
   assert.is(await aborted, 'ERR_ABORTED');
-  // It rejects, and does not throw: a caller that catches that in the promise would miss it.
+  // The call must reject rather than throw, or a caller that only handles the promise would miss the error.
   const late = tango.until(never, { signal: stop.signal });
   assert.is(await codeOf(() => late), 'ERR_ABORTED');
   const thrown = tango.until(() => {
@@ -68,7 +68,7 @@ until('ends with the signal, with what the look throws, and with the log', async
 });
 
 until(
-  'lets many share a signal, as do appends: Node warns of more than ten listeners',
+  'many waits and appends can share a signal without a listener warning',
   async () => {
     const tango = await logs.open();
     const map = await tango.map<number, number>('m');
@@ -90,7 +90,7 @@ until(
   },
 );
 
-until('leaves others their turn, though there is always something new', async () => {
+until('yields to the event loop even if the log changes constantly', async () => {
   const tango = await logs.open({ link: 'direct' });
   const other = await logs.attach(tango);
   const its = await other.register<number>('r');
@@ -107,7 +107,7 @@ until('leaves others their turn, though there is always something new', async ()
   assert.is(await found, true);
 });
 
-until('what is awaited on the direct link lets timers have their turn', async () => {
+until('awaited calls on the direct link do not starve timers', async () => {
   const tango = await logs.open({ link: 'direct' });
   const map = await tango.map<number, number>('m');
   let ticks = 0;
@@ -120,13 +120,13 @@ until('what is awaited on the direct link lets timers have their turn', async ()
   };
   for (const way of Object.values(ways)) {
     const before = ticks;
-    // For ever, where the event loop does not turn.
+    // This loop never ends if the event loop is starved.
     for (let i = 0; ticks < before + 2; i++) await way(i);
   }
   clearInterval(timer);
 });
 
-until('changes that wait for a turn go on together', async () => {
+until('changes that wait for the next tick are batched', async () => {
   const tango = await logs.open({ link: 'direct' });
   const register = await tango.register<number>('r');
   const before = tango.log.tailSync();
@@ -139,7 +139,7 @@ until('changes that wait for a turn go on together', async () => {
   assert.ok(entries < changes / 32, `${entries} entries of ${changes} changes`);
 });
 
-until('is refused in a body, and without a function', async () => {
+until('rejects use inside a transaction, and invalid arguments', async () => {
   const tango = await logs.open();
   const inBody = (): Promise<unknown> => tango.transact(() => void tango.until(() => 1));
   assert.is(await codeOf(inBody), 'ERR_UNSUPPORTED');

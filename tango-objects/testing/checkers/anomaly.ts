@@ -1,46 +1,49 @@
-/** What may be wrong with a history of transactions, by the names of Adya and of Elle. */
+/** The anomalies of a transaction history, named as in Adya's thesis and in Elle. */
 import type { Transaction } from './list-transaction.ts';
 
 export type DirectAnomaly =
-  /** A read shows an append of a transaction that failed. */
+  /** A read includes an append by a failed transaction. */
   | 'G1a'
-  /** A read ends with an append that its transaction followed by another. */
+  /** A read ends with an intermediate append: the same transaction appended to the list again. */
   | 'G1b'
-  /** A transaction does not see its own appends, or not the same list twice. */
+  /** A transaction misses its own appends, or reads a list twice with different results. */
   | 'internal'
-  /** A read shows what no transaction appended. */
+  /** A read includes a value that no transaction appended. */
   | 'garbage-read'
-  /** A read shows an append twice. */
+  /** A read includes the same append twice. */
   | 'duplicate'
-  /** Reads that differ in the order of appends, or from the order in a transaction. */
+  /** Two reads disagree on the order of appends, or a read contradicts the order within a transaction. */
   | 'incompatible-order';
 
-/** By what the cycle is made of. */
+/** Cycles, classified by the kinds of their edges. */
 type Cyclic =
-  /** Only ww. */
+  /** Only ww edges. */
   | 'G0'
-  /** ww and wr. */
+  /** Both ww and wr edges. */
   | 'G1c'
-  /** One rw. */
+  /** Exactly one rw edge. */
   | 'G-single'
-  /** Several rw. */
+  /** Several rw edges. */
   | 'G2-item';
 
-/** With -realtime: serializable as far as the cycle goes, but not in the order of real time. */
+/**
+ * The suffix `-realtime` means that the cycle needs a real-time edge: it violates only strict
+ * serializability.
+ */
 export type CycleAnomaly = Cyclic | `${Cyclic}-realtime`;
 
 export interface Dependency {
   readonly kind: 'ww' | 'wr' | 'rw' | 'realtime';
   readonly from: Transaction;
   readonly to: Transaction;
-  /** Why `from` comes before `to`. */
+  /** Explains why `from` must precede `to`. */
   readonly why: string;
 }
 
 export interface Anomaly {
   readonly type: DirectAnomaly | CycleAnomaly;
   readonly transactions: readonly Transaction[];
-  /** Of a cycle; empty for what a single read shows. */
+  /** The edges of the cycle. Empty for an anomaly that is not a cycle. */
   readonly dependencies: readonly Dependency[];
   readonly explanation: string;
 }

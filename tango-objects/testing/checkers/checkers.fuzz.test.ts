@@ -1,6 +1,6 @@
 /**
- * The checkers against the definition: try every order. Histories come from a run in some order, whose
- * operations are stretched until they overlap; then one result is changed. SEED= repeats a run.
+ * Compares the checkers with a brute-force search over all orders. Each history comes from a sequential run
+ * whose operations are stretched until they overlap; then one result is changed. `SEED=` reproduces a run.
  */
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -32,7 +32,10 @@ interface Span {
   readonly return: number;
 }
 
-/** By the definition: is there an order, of all but some of `mayBeMissing`, that `take` goes along with? */
+/**
+ * Returns true if `take` accepts some order that respects real time. Operations for which `mayBeMissing` is
+ * true may be omitted.
+ */
 function someOrder<T extends Span, S>(
   left: readonly T[],
   state: S,
@@ -48,7 +51,7 @@ function someOrder<T extends Span, S>(
   });
 }
 
-/** What a real object does, told apart from the models: it is changed in place. */
+/** A mutable implementation that is independent of the models. */
 type RealObject<Input> = { do(input: Input): unknown };
 
 class RealRegister implements RealObject<RegisterInput> {
@@ -92,7 +95,7 @@ class RealQueue implements RealObject<QueueInput> {
   }
 }
 
-/** The state of a real object is the inputs that it was given. */
+/** Checks linearizability by brute force. An object's state is represented by its inputs so far. */
 function fits<Input>(
   history: readonly Operation<Input>[],
   fresh: () => RealObject<Input>,
@@ -108,9 +111,9 @@ function fits<Input>(
 }
 
 const small = fc.nat(2);
-/** The next one is 10 later. */
+/** How far an operation's interval extends in each direction. Operations are 10 time units apart. */
 const stretch = fc.record({ early: fc.nat(20), late: fc.nat(20) });
-/** Whether an operation never returned, and then whether it happened. */
+/** Whether an operation returned and, if not, whether it took effect. */
 const fate = fc.constantFrom('ok', 'ok', 'ok', 'ok', 'ok', 'happened', 'did not happen');
 const change = fc.record({
   which: fc.nat(6),
@@ -149,7 +152,7 @@ function checkObject<S, Input>(
   assert.ok(accepted > 50 && refused > 50, `SEED=${SEED} accepted=${accepted} refused=${refused}`);
 }
 
-fuzz('a register is judged as by trying every order', () => {
+fuzz('agrees with brute force on register histories', () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('get' as const) }),
     fc.record({ type: fc.constant('set' as const), value: small }),
@@ -158,7 +161,7 @@ fuzz('a register is judged as by trying every order', () => {
   checkObject(registerModel(0), () => new RealRegister(), input);
 });
 
-fuzz('a counter is judged as by trying every order', () => {
+fuzz('agrees with brute force on counter histories', () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('get' as const) }),
     fc.record({ type: fc.constant('add' as const), n: small }),
@@ -166,7 +169,7 @@ fuzz('a counter is judged as by trying every order', () => {
   checkObject(counterModel(), () => new RealCounter(), input);
 });
 
-fuzz('a map is judged as by trying every order', () => {
+fuzz('agrees with brute force on map histories', () => {
   const key = fc.nat(1);
   const input = fc.oneof(
     fc.record({ type: fc.constantFrom('get' as const, 'has' as const, 'delete' as const), key }),
@@ -175,7 +178,7 @@ fuzz('a map is judged as by trying every order', () => {
   checkObject(mapModel(), () => new RealMap(), input);
 });
 
-fuzz('a queue is judged as by trying every order', () => {
+fuzz('agrees with brute force on queue histories', () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('enqueue' as const), value: small }),
     fc.record({ type: fc.constant('dequeue' as const) }),
@@ -185,7 +188,7 @@ fuzz('a queue is judged as by trying every order', () => {
 
 type Lists = Readonly<Record<string, readonly ListValue[]>>;
 
-/** The lists after a transaction; undefined if a read differs from what it would read. */
+/** Returns the lists after a transaction, or undefined if one of its reads does not match. */
 function transact(lists: Lists, { operations }: Transaction): Lists | undefined {
   const after: Record<string, readonly ListValue[]> = { ...lists };
   for (const operation of operations) {
@@ -222,7 +225,7 @@ const transaction: fc.Arbitrary<Given> = fc.record({
   lag: fc.constantFrom(0, 0, 0, 1, 2, 3),
 });
 
-/** Takes effect one after the other; if `isWeak`, some read what the lists were before the last ones. */
+/** Runs the transactions sequentially. If `isWeak` is true, some of them read a stale snapshot. */
 function recorded(given: readonly Given[], isWeak: boolean): Transaction[] {
   const lists: Record<string, ListValue[]> = { x: [], y: [] };
   const before: { readonly x: ListValue[]; readonly y: ListValue[] }[] = [];
@@ -247,7 +250,7 @@ function recorded(given: readonly Given[], isWeak: boolean): Transaction[] {
   });
 }
 
-/** Changes one read, or one outcome. */
+/** Describes a corruption of one read or one outcome. */
 const harm = fc.record({
   which: fc.nat(20),
   how: fc.constantFrom('shorter', 'longer', 'swapped', 'other', 'failed', 'empty'),
@@ -275,7 +278,7 @@ function harmed(
   });
 }
 
-/** Each dependency leads to the next, and they are of the kinds that the name of the cycle stands for. */
+/** Checks that the dependencies form a cycle and that their kinds match the anomaly's type. */
 function checkCycle({ type, dependencies, transactions }: Anomaly): void {
   if (dependencies.length === 0) return;
   for (const [i, { from, to, kind }] of dependencies.entries()) {
@@ -292,7 +295,7 @@ function checkCycle({ type, dependencies, transactions }: Anomaly): void {
   if (name === 'G2-item') assert.ok(count('rw') > 1);
 }
 
-fuzz('transactions are judged as by trying every order', () => {
+fuzz('agrees with brute force on transaction histories', () => {
   const types = new Map<string, number>();
   let accepted = 0;
   const transactions = fc.array(transaction, { minLength: 1, maxLength: 6, size: 'max' });

@@ -1,15 +1,15 @@
-/** Strongly connected components (Tarjan 1972), without recursion: histories are long. */
+/** Finds strongly connected components (Tarjan 1972). It is iterative because histories are long. */
 import type { DependencyGraph } from './dependency-graph.ts';
 
 export class Components {
   readonly #graph: DependencyGraph;
-  /** 0: not met yet. */
+  /** Each node's discovery number, or 0 if it has not been visited. */
   readonly #met: Int32Array;
   readonly #low: Int32Array;
   readonly #onStack: Uint8Array;
-  /** The edge to look at next. */
+  /** The next edge to examine for each node. */
   readonly #next: Int32Array;
-  /** Only edges between nodes of one area count. */
+  /** Marks the nodes of the current search. Edges to other nodes are ignored. */
   readonly #area: Int32Array;
   #areas = 0;
 
@@ -22,7 +22,10 @@ export class Components {
     this.#area = new Int32Array(graph.nodes);
   }
 
-  /** Those of more than one node among `nodes`, by edges of `mask` between them. */
+  /**
+   * Returns the components with more than one node in the subgraph of `nodes` and the edges that match
+   * `mask`.
+   */
   find(nodes: readonly number[], mask: number): number[][] {
     const found: number[][] = [];
     const stack: number[] = [];
@@ -62,7 +65,7 @@ export class Components {
     return found;
   }
 
-  /** The next node from here that has not been met; -1 when there is none left. */
+  /** Returns the next unvisited successor of `node`, or -1 if there is none. */
   #advance(node: number, mask: number): number {
     const { firstOf, edgesOf, kinds, to } = this.#graph;
     while (this.#next[node] < firstOf[node + 1]) {

@@ -1,6 +1,6 @@
 /**
- * Cycles of dependencies, each named by the gravest anomaly that its component holds: first those that
- * need no clock, and among them those that need the fewest kinds of edges.
+ * Finds dependency cycles and classifies each component by its most severe anomaly. Cycles without
+ * real-time edges take precedence, and among them the cycles with the fewest kinds of edges.
  */
 
 import type { CycleAnomaly } from './anomaly.ts';
@@ -9,23 +9,23 @@ import { type DependencyGraph, REALTIME, RW, UNREAD, WR, WW } from './dependency
 
 export interface Cycle {
   readonly type: CycleAnomaly;
-  /** Each leads to where the next starts, and the last to where the first does. */
+  /** Each edge ends where the next starts, and the last edge ends where the first starts. */
   readonly edges: readonly number[];
 }
 
-/** Edges to look at while a shorter cycle may be found. */
+/** The maximum number of edges to examine in search of a shorter cycle. */
 const WORK_MAX = 1_000_000;
 
 export class CycleSearch {
   readonly #graph: DependencyGraph;
   readonly #components: Components;
-  /** By which edge a search came to a node. */
+  /** The edge by which the search reached each node. */
   readonly #cameBy: Int32Array;
-  /** Which search was at a node last. */
+  /** The number of the last search that visited each node. */
   readonly #visit: Int32Array;
   #visits = 0;
   #work = 0;
-  /** A node's place in an order of its component, -1 outside. */
+  /** Each node's index in an order of the current component, or -1 for other nodes. */
   readonly #rank: Int32Array;
 
   constructor(graph: DependencyGraph) {
@@ -36,7 +36,7 @@ export class CycleSearch {
     this.#rank = new Int32Array(graph.nodes).fill(-1);
   }
 
-  /** One of each component, of at most `cyclesMax`. */
+  /** Returns one cycle per component, for at most `cyclesMax` components. */
   run(cyclesMax: number): { readonly components: number; readonly cycles: readonly Cycle[] } {
     const nodes = Array.from({ length: this.#graph.nodes }, (_, node) => node);
     const found = this.#components.find(nodes, WW | WR | RW | UNREAD | REALTIME);
@@ -66,7 +66,7 @@ export class CycleSearch {
     return { type: time === 0 ? type : `${type}-realtime`, edges };
   }
 
-  /** A short cycle of these edges, and the shortest if the component is not large. */
+  /** Returns a short cycle of edges that match `mask`. It is the shortest unless the component is large. */
   #shortest(nodes: readonly number[], mask: number): number[] | undefined {
     let shortest: number[] | undefined;
     this.#work = 0;
@@ -83,7 +83,10 @@ export class CycleSearch {
     return shortest;
   }
 
-  /** `mask` alone makes no cycle here, so a rw edge that closes one goes backwards in its order. */
+  /**
+   * Finds a cycle with one rw edge. The `mask` edges are acyclic here, so that edge must point backwards in
+   * their topological order.
+   */
   #withOneRw(component: readonly number[], mask: number): number[] | undefined {
     const { firstOf, edgesOf, kinds, to } = this.#graph;
     const order = this.#topologicalOrder(component, mask);
@@ -105,7 +108,7 @@ export class CycleSearch {
     return shortest;
   }
 
-  /** Breadth first, over nodes whose rank is from 0 to below `ranks`; of at least one edge. */
+  /** Searches breadth first for a path of at least one edge through nodes whose rank is in [0, `ranks`). */
   #path(start: number, goal: number, mask: number, ranks: number): number[] | undefined {
     const { firstOf, edgesOf, kinds, to, from } = this.#graph;
     const visit = ++this.#visits;
@@ -132,7 +135,9 @@ export class CycleSearch {
     return undefined;
   }
 
-  /** First in, first out, so that neighbours in time stay neighbours (Kahn 1962). */
+  /**
+   * Sorts topologically (Kahn 1962). The FIFO queue keeps nodes that are close in time close in the order.
+   */
   #topologicalOrder(nodes: readonly number[], mask: number): number[] {
     const { firstOf, edgesOf, kinds, to } = this.#graph;
     const inside = new Map(nodes.map((node) => [node, 0]));

@@ -1,27 +1,31 @@
 /**
- * Which transaction has to come before which, and why (Adya 1999; Kingsbury and Alvaro 2020).
+ * The graph of which transactions must precede which (Adya 1999; Kingsbury and Alvaro 2020).
+ * An edge from A to B has one of these kinds:
  *
- *   ww  appended the value before the other's in the order of the list
- *   wr  appended what the other read last
- *   rw  read the list without what the other appended next
- *   realtime  returned before the other was called
+ *   ww        A appended the value that precedes B's value in the list
+ *   wr        A appended the last value that B read
+ *   rw        A read the list without the value that B appended next
+ *   realtime  A returned before B was called
  *
- * An append that was not read comes after every read of its list, where in the order it is. For these a
- * list has a node of its own, or readers and such appends would be joined each with each.
+ * An append that was never read must follow every read of its list, whatever its place in the order. Such a
+ * list gets an extra end node, which avoids an edge from every reader to every such append.
  */
 import { eventsInOrder } from './event-order.ts';
 import type { ListHistory, ListOfKey } from './list-history.ts';
 import type { Transaction } from './list-transaction.ts';
 
-/** Bits, so that a mask tells which edges a search may take. */
+/** Edge kinds are bits, so that a mask can select the edges for a search. */
 export const WW = 1;
 export const WR = 2;
 export const RW = 4;
 export const REALTIME = 8;
-/** From the node of a list's end to a transaction that appended there unread; only RW leads to that node. */
+/**
+ * An edge from a list's end node to a transaction whose append was never read. Only RW edges lead to an end
+ * node.
+ */
 export const UNREAD = 16;
 
-/** `key` in place of a list: there is none. */
+/** The list number of an edge that belongs to no list. */
 const NO_LIST = -1;
 
 export class DependencyGraph {
@@ -30,11 +34,17 @@ export class DependencyGraph {
   readonly from: number[] = [];
   readonly to: number[] = [];
   readonly kinds: number[] = [];
-  /** Number of the list that an edge is about. */
+  /** The number of each edge's list. */
   readonly lists: number[] = [];
-  /** Where in its order: of ww and rw the later value, of wr the value; at its end for UNREAD. */
+  /**
+   * Each edge's index in the list order: the later value for ww and rw, the value read for wr, and the end
+   * for UNREAD.
+   */
   readonly places: number[] = [];
-  /** Edges of a node: edgesOf[firstOf[node]] … before firstOf[node + 1]. */
+  /**
+   * A node's outgoing edges are in `edgesOf`, from index `firstOf[node]` up to but excluding `firstOf[node
+   * + 1]`.
+   */
   firstOf = new Int32Array(0);
   edgesOf = new Int32Array(0);
 
@@ -57,7 +67,7 @@ export class DependencyGraph {
 
   #addList(history: ListHistory, list: ListOfKey, number: number): void {
     const { order, reads } = list;
-    // -1: the transaction that appended it did not happen, which has been reported.
+    // -1 means that the writer did not take effect. That anomaly has already been reported.
     const writers = order.map((value) => {
       const writer = list.appends.get(value)?.transaction ?? -1;
       return writer >= 0 && history.happened[writer] === 1 ? writer : -1;
@@ -95,19 +105,19 @@ export class DependencyGraph {
     const place = list.order.length;
     for (const writer of unread) this.#add(end, writer, UNREAD, number, place);
     for (const reader of new Set(readers)) {
-      // Through the node of the end it would be joined with itself.
+      // A reader that is also such a writer would reach itself through the end node, so link it directly.
       if (!unread.has(reader)) this.#add(reader, end, RW, number, place);
       else for (const writer of unread) this.#add(reader, writer, RW, number, place);
     }
   }
 
-  /** Only from those that nothing between has followed; the others follow from these. */
+  /** Adds real-time edges from immediate predecessors only. The remaining edges follow by transitivity. */
   #addRealTime(history: ListHistory, transactions: readonly Transaction[]): void {
     const nodes: number[] = [];
     for (let i = 0; i < transactions.length; i++) if (history.happened[i] === 1) nodes.push(i);
     const intervals = nodes.map((i) => {
       const { call, return: end, outcome } = transactions[i];
-      // A client that gave up waiting does not know when it happened.
+      // A transaction with an unknown outcome may take effect at any later time.
       return { call, return: outcome === 'ok' ? end : Infinity };
     });
     const calledAt = new Int32Array(nodes.length);

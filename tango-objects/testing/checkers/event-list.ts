@@ -1,19 +1,19 @@
 /**
- * The calls and returns that a search has still to explain: a doubly linked list by time, whose nodes
- * keep their links while they are out, so that they go back where they were (Knuth's dancing links).
+ * The calls and returns that a search has not yet linearized, as a doubly linked list in time order.
+ * Removed nodes retain their links, so they can be reinserted in place (Knuth's dancing links).
  */
 
-/** Before the first node; nodes are numbered from 1 by time. */
+/** The sentinel node. The other nodes are numbered from 1 in time order. */
 const HEAD = 0;
 
 export class EventList {
-  /** Of a call its return, of a return 0. */
+  /** The matching return node for a call node, and 0 for a return node. */
   readonly #returnOf: Int32Array;
   readonly #callers: Int32Array;
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
 
-  /** `callers[node]` is whose event it is, or -1 for a node that is not in the list. */
+  /** `callers[node]` is the index of the node's operation, or -1 if the node is not in the list. */
   constructor(callers: Int32Array) {
     const nodes = callers.length;
     this.#callers = callers;
@@ -56,20 +56,20 @@ export class EventList {
     return this.#callers[node];
   }
 
-  /** In a list that is not empty. */
+  /** Returns the first return node. The list must not be empty. */
   firstReturn(): number {
     let node = this.first;
     while (this.isCall(node)) node = this.#next[node];
     return node;
   }
 
-  /** Takes a call and its return out. */
+  /** Removes a call and its return. */
   lift(call: number): void {
     this.#unlink(call);
     this.#unlink(this.#returnOf[call]);
   }
 
-  /** Undoes the last lift that is not undone; its return went last, so it comes first. */
+  /** Undoes the most recent `lift` that is still in effect. The nodes are relinked in reverse order. */
   unlift(call: number): void {
     this.#link(this.#returnOf[call]);
     this.#link(call);

@@ -1,19 +1,23 @@
-/** Calls and returns in the order of time: the only thing a checker takes from the clock. */
+/** Sorts calls and returns by time. This order is all that the checkers use of the timestamps. */
 import { TangoError } from '../../../common/tango-error.ts';
 
-/** Any unit, as long as it is the same for the whole history; process.hrtime.bigint() is one. */
+/** A timestamp in any unit that is consistent across the history, such as `process.hrtime.bigint()`. */
 export type Time = number | bigint;
 
 export interface Interval {
   readonly call: Time;
-  /** Infinity: it never returned. */
+  /** Infinity if the operation never returned. */
   readonly return: Time;
 }
 
 /**
- * Event 2i is the call of interval i, and 2i + 1 its return. At equal times calls come first: what
- * touches is concurrent, so that a coarse clock never makes a history look wrong. An interval that
- * never returned has only a call. ERR_INVALID_ARGUMENT for a return before the call, and for NaN.
+ * Returns the events in time order. Event 2i is the call of interval i, and event 2i + 1 is its return. An
+ * interval that never returned has only a call.
+ *
+ * At equal times, calls come first. Touching intervals thus count as concurrent, so a coarse clock cannot
+ * cause a false violation.
+ *
+ * @throws ERR_INVALID_ARGUMENT if a return precedes its call or a time is NaN.
  */
 export function eventsInOrder(intervals: readonly Interval[]): number[] {
   const calls: number[] = [];

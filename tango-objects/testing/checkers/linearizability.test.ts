@@ -1,4 +1,4 @@
-/** Each history that must be accepted stands beside one that must be refused, and differs little. */
+/** Each history that must be accepted is paired with a similar history that must be rejected. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
@@ -8,7 +8,7 @@ import type { Model, Operation } from './operation.ts';
 
 const linearizability = suite('linearizability');
 
-/** What is called, what it gave, from when to when; without an end it never returned. */
+/** An operation's input, output, call time and return time. Without a return time, it never returned. */
 type Line<Input> = readonly [input: Input, output: unknown, call: number, end?: number];
 
 function historyOf<Input>(lines: readonly Line<Input>[]): Operation<Input>[] {
@@ -40,41 +40,41 @@ const add = (n: number) => ({ type: 'add', n }) as const;
 const enqueue = (value: unknown) => ({ type: 'enqueue', value }) as const;
 const dequeue = { type: 'dequeue' } as const;
 
-linearizability('accepts what is empty', () => {
+linearizability('accepts an empty history', () => {
   accepts(registerModel());
 });
 
-linearizability('refuses a stale read, and accepts it while the write goes on', () => {
+linearizability('rejects a stale read unless it overlaps the write', () => {
   accepts(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 5, 20]);
   refuses(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 11, 20]);
 });
 
-linearizability('takes a return and a call at one time as concurrent', () => {
+linearizability('treats a return and a call at the same time as concurrent', () => {
   accepts(registerModel(0), [set(1), undefined, 0, 10], [get, 0, 10, 20]);
   accepts(registerModel(0), [get, 0, 10, 20], [set(1), undefined, 0, 10]);
   accepts(registerModel(0), [get, 1, 5, 5], [set(1), undefined, 5, 5]);
 });
 
-linearizability('refuses reads that go back, and accepts concurrent ones in either order', () => {
+linearizability('rejects non-monotonic reads, but accepts concurrent reads in either order', () => {
   const write = [set(1), undefined, 0, 100] as const;
   accepts(registerModel(0), write, [get, 1, 10, 30], [get, 0, 20, 40]);
   refuses(registerModel(0), write, [get, 1, 10, 20], [get, 0, 30, 40]);
 });
 
-linearizability('refuses a read of a value that was never written, or only later', () => {
+linearizability('rejects a read of a value that is written later or never', () => {
   accepts(registerModel(), [get, 'a', 0, 10], [set('a'), undefined, 10, 20]);
   refuses(registerModel(), [get, 'a', 0, 10], [set('a'), undefined, 11, 20]);
   refuses(registerModel(), [get, 'b', 0, 10], [set('a'), undefined, 5, 20]);
 });
 
-linearizability('refuses that two compareAndSet of one value both succeed', () => {
+linearizability('rejects two successful compareAndSet calls with the same expected value', () => {
   accepts(registerModel(0), [swap(0, 1), true, 0, 10], [swap(0, 2), false, 0, 10]);
   refuses(registerModel(0), [swap(0, 1), true, 0, 10], [swap(0, 2), true, 0, 10]);
   refuses(registerModel(0), [swap(0, 1), false, 0, 10], [swap(0, 2), false, 0, 10]);
   accepts(registerModel({ a: [1] }), [swap({ a: [1] }, 1), true, 0, 1], [get, 1, 2, 3]);
 });
 
-linearizability('refuses a lost update of a counter', () => {
+linearizability('rejects a lost counter update', () => {
   accepts(counterModel(), [add(1), 1, 0, 10], [add(2), 3, 0, 10], [get, 3, 11, 12]);
   accepts(counterModel(), [add(1), 3, 0, 10], [add(2), 2, 0, 10], [get, 3, 11, 12]);
   refuses(counterModel(), [add(1), 1, 0, 10], [add(2), 2, 0, 10]);
@@ -102,7 +102,7 @@ linearizability(
   },
 );
 
-linearizability('lets each operation that never returned take effect once', () => {
+linearizability('lets an operation that never returned take effect at most once', () => {
   const pending = [add(1), undefined, 0] as const;
   accepts(counterModel(), pending, [get, 1, 20, 30], [get, 1, 40, 50]);
   accepts(counterModel(), pending, pending, [get, 1, 20, 30], [get, 2, 40, 50]);
@@ -111,7 +111,7 @@ linearizability('lets each operation that never returned take effect once', () =
   accepts(counterModel(), pending, [add(5), 5, 0, 9]);
 });
 
-linearizability('goes back to place operations that never returned otherwise', () => {
+linearizability('backtracks to reorder operations that never returned', () => {
   const first = [swap(0, 1), undefined, 0] as const;
   const second = [swap(1, 2), undefined, 0] as const;
   const third = [swap(0, 2), undefined, 0] as const;
@@ -119,7 +119,7 @@ linearizability('goes back to place operations that never returned otherwise', (
   refuses(registerModel(0), third, first, second, [get, 2, 5, 6], [get, 1, 7, 8]);
 });
 
-linearizability('refuses a lost, a duplicated and an overtaking item of a queue', () => {
+linearizability('rejects lost, duplicated and reordered queue items', () => {
   const both = [
     [enqueue('a'), undefined, 0, 10],
     [enqueue('b'), undefined, 20, 30],
@@ -136,7 +136,7 @@ linearizability('refuses a lost, a duplicated and an overtaking item of a queue'
   refuses(queueModel(), ...both, pending, [dequeue, 'b', 40, 50], [dequeue, 'a', 60, 70]);
 });
 
-linearizability('checks each key of a map by itself, and tells which is wrong', () => {
+linearizability('checks each map key separately and reports the failing key', () => {
   const a = { key: 'a' };
   const b = { key: 'b' };
   const good = [
@@ -158,7 +158,7 @@ linearizability('checks each key of a map by itself, and tells which is wrong', 
   refuses(mapModel(), ...good, [{ type: 'get', ...a }, 2, 35, 36]);
 });
 
-linearizability('tells keys apart that only look alike', () => {
+linearizability('distinguishes keys that have the same string form', () => {
   const lines = [
     [{ type: 'set', key: 1, value: 'number' }, undefined, 0, 1],
     [{ type: 'set', key: '1', value: 'text' }, undefined, 2, 3],
@@ -169,7 +169,7 @@ linearizability('tells keys apart that only look alike', () => {
   refuses(mapModel(), ...lines, [{ type: 'get', key: '1' }, 'number', 4, 5]);
 });
 
-linearizability('explains a violation by the longest order and what cannot follow it', () => {
+linearizability('explains a violation with the longest valid order and the operations that cannot follow it', () => {
   const violation = refuses(
     registerModel(0),
     [set(1), undefined, 0, 10],
@@ -201,7 +201,7 @@ There the state is 2, and one of these had to be next; none can:
   );
 });
 
-linearizability('explains by the longest order, not by the first dead end', () => {
+linearizability('reports the longest valid order rather than the first dead end', () => {
   const violation = refuses(
     registerModel(0),
     [set(1), undefined, 0, 10],
@@ -219,7 +219,7 @@ linearizability('explains by the longest order, not by the first dead end', () =
   );
 });
 
-linearizability('says unknown when the budget is spent, and neither ok nor violation', () => {
+linearizability('returns unknown when the step budget is exhausted', () => {
   const lines: Line<ReturnType<typeof add>>[] = [];
   for (let i = 0; i < 14; i++) lines.push([add(2 ** i), 2 ** i, 0, 100]);
   const history = historyOf(lines);
@@ -229,7 +229,7 @@ linearizability('says unknown when the budget is spent, and neither ok nor viola
   assert.is(checkLinearizability(counterModel(), history).verdict, 'violation');
 });
 
-linearizability('says unknown when one partition of several was too hard, with its name', () => {
+linearizability('returns unknown and names the partition that exceeded its budget', () => {
   const hard = Array.from({ length: 30 }, (_, i): Line<object> => {
     return [{ type: 'setIfAbsent', key: 'hard', value: i }, i === 29, 0, 100];
   });
@@ -248,19 +248,19 @@ linearizability('says unknown when one partition of several was too hard, with i
 });
 
 linearizability(
-  'is not slowed down by many operations at one time whose order means nothing',
+  'prunes equivalent orders of many concurrent operations',
   () => {
     const sets = IS_LONG ? 18 : 15;
     const lines: Line<ReturnType<typeof set> | typeof get>[] = [];
     for (let i = 0; i < sets; i++) lines.push([set(1), undefined, 0, 100]);
     const history = historyOf([...lines, [get, 2, 101, 102]]);
-    // So many are placed in 2^sets ways, and in sets! orders.
+    // These operations have 2^sets subsets, but sets! orders.
     const result = checkLinearizability(registerModel(0), history, { stepsMax: sets * 2 ** sets });
     assert.is(result.verdict, 'violation');
   },
 );
 
-linearizability('takes times of process.hrtime.bigint()', () => {
+linearizability('accepts timestamps from process.hrtime.bigint()', () => {
   const start = 2n ** 60n;
   const write = { input: set(1), output: undefined, call: start, return: start + 1n };
   const early = { input: get, output: 0, call: start + 1n, return: start + 5n };
@@ -269,7 +269,7 @@ linearizability('takes times of process.hrtime.bigint()', () => {
   assert.is(checkLinearizability(registerModel(0), [write, late]).verdict, 'violation');
 });
 
-linearizability('compares outputs as the model wants', () => {
+linearizability('compares outputs with the accepts function of the model', () => {
   const near: Model<number, { readonly type: 'get' }, number> = {
     init: () => 10,
     step: (state) => ({ state, output: state }),
@@ -281,7 +281,7 @@ linearizability('compares outputs as the model wants', () => {
   assert.is(checkLinearizability(near, [{ ...at, output: 12 }]).verdict, 'violation');
 });
 
-linearizability('refuses to check what is no history', () => {
+linearizability('rejects malformed histories and invalid budgets', () => {
   const check = (call: number, end: number, stepsMax = 1) => {
     const history = [{ input: get, output: 0, call, return: end }];
     return () => checkLinearizability(registerModel(0), history, { stepsMax });

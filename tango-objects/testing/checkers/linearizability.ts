@@ -1,6 +1,6 @@
 /**
- * Is there one order of the operations in which each gives what it gave, and that agrees with real
- * time? (Herlihy and Wing 1990.) An example:
+ * Checks linearizability (Herlihy and Wing 1990): whether some sequential order of the operations respects
+ * real time and produces the recorded outputs. For example:
  *
  *   const result = checkLinearizability(registerModel(), [
  *     { client: 'a', input: { type: 'set', value: 1 }, call: 0, return: 10 },
@@ -15,37 +15,37 @@ import type { Model, Operation } from './operation.ts';
 import { inWords, valueKey } from './value-key.ts';
 
 export interface LinearizabilityOptions {
-  /** Steps of the model that a check may take, for all partitions together; 4,000,000 at first. */
+  /** The maximum number of model steps for all partitions together. The default is 4,000,000. */
   readonly stepsMax?: number;
 }
 
 interface Checked {
-  /** In words. */
+  /** A human-readable description of the verdict. */
   readonly explanation: string;
   readonly operations: number;
   readonly partitions: number;
-  /** Steps of the model. */
+  /** The number of model steps used. */
   readonly steps: number;
 }
 
-/** An operation that had to be next and cannot be. */
+/** A candidate for the next operation whose output does not match the model. */
 export interface Misfit<Input, Output> {
   readonly operation: Operation<Input, Output>;
-  /** What the model gives in its place. */
+  /** The model's output at that point. */
   readonly expected: Output;
 }
 
 export interface LinearizabilityViolation<Input, Output> extends Checked {
   readonly verdict: 'violation';
-  /** Undefined for a model without partitions. */
+  /** The failing partition, or undefined if the model has no partitions. */
   readonly partition: unknown;
-  /** The longest order that fits the partition. */
+  /** The longest valid order found in the partition. */
   readonly prefix: readonly Operation<Input, Output>[];
-  /** One of these had to come after the prefix. */
+  /** The candidates to follow the prefix, none of which is valid. */
   readonly misfits: readonly Misfit<Input, Output>[];
 }
 
-/** Neither is known: the budget was too small for the partition, or the test has too many clients. */
+/** An inconclusive result: the budget was too small for the partition, or the test has too many clients. */
 export interface LinearizabilityUnknown extends Checked {
   readonly verdict: 'unknown';
   readonly partition: unknown;
@@ -66,9 +66,11 @@ interface Partition<Input, Output> {
 }
 
 /**
- * Blocks; fast where few operations are concurrent and each partition is short. A violation in any
- * partition is a violation; else, where the steps did not suffice for each, the verdict is 'unknown'.
- * ERR_INVALID_ARGUMENT for an operation that returns before its call, and for a budget of less than 1.
+ * Checks a history synchronously. The check is fast if few operations are concurrent and partitions are
+ * short. The verdict is 'violation' if any partition has a violation, and otherwise 'unknown' if any
+ * partition exhausted its budget.
+ *
+ * @throws ERR_INVALID_ARGUMENT if an operation returns before its call, or if the budget is less than 1.
  */
 export function checkLinearizability<State, Input, Output>(
   model: Model<State, Input, Output>,
@@ -83,7 +85,8 @@ export function checkLinearizability<State, Input, Output>(
   const size = { operations: history.length, partitions: partitions.length };
   let steps = 0;
   let unknown: { readonly partition: Partition<Input, Output>; readonly text: string } | undefined;
-  // Short ones first: each may take an equal share of what is left, and leaves most of it.
+  // Each partition gets an equal share of the remaining budget. Short partitions go first and leave most of
+  // theirs.
   for (const [i, partition] of partitions.entries()) {
     const share = Math.floor((stepsMax - steps) / (partitions.length - i));
     const found = new LinearizationSearch(model, partition.operations).run(share);

@@ -1,10 +1,10 @@
 /**
- * The search for an order of one partition's operations (Wing and Gong 1993, Lowe 2017), in the manner
- * of Porcupine. The calls and returns that are left stand in a list by time; any call before the first
- * return may be next. What is placed is lifted out, and put back when nothing fits behind it.
+ * Searches for a linearization of one partition (Wing and Gong 1993, Lowe 2017), as Porcupine does. The
+ * remaining calls and returns form a list in time order, and any call before the first return can be next.
+ * A placed operation is removed from the list and is reinserted on backtracking.
  *
- * Operations that never returned stand beside the list: they force no other, so they are tried only when
- * nothing else fits, and the search is done when the list is empty.
+ * Operations that never returned are stored outside the list. They constrain no other operation, so they
+ * are tried only when nothing else fits. The search succeeds when the list is empty.
  */
 import { EventList } from './event-list.ts';
 import { eventsInOrder } from './event-order.ts';
@@ -12,41 +12,47 @@ import type { Model, Operation } from './operation.ts';
 import { PlacedSet } from './placed-set.ts';
 import { isSameValue } from './value-key.ts';
 
-/** A Set holds no more. */
+/** The maximum size of a `Set`. */
 const MEMO_ENTRIES_MAX = 2 ** 24 - 1;
 
-/** An order, from its last operation backwards: it is kept by keeping its end. */
+/**
+ * A partial order as a linked list from its last operation backwards. The last node identifies the whole
+ * order.
+ */
 export interface Placed<State, Input, Output> {
   readonly operation: Operation<Input, Output>;
   readonly before: Placed<State, Input, Output> | undefined;
-  /** How many up to here returned. */
+  /** The number of operations up to this one that returned. */
   readonly returned: number;
   readonly state: State;
-  /** Its call in the list, or ~index of one that never returned. */
+  /** The operation's call node, or `~index` for an operation that never returned. */
   readonly place: number;
 }
 
 export interface SearchResult<State, Input, Output> {
   readonly verdict: 'ok' | 'violation' | 'unknown';
   readonly steps: number;
-  /** The longest order found; undefined where nothing can be first. */
+  /** The longest order found, or undefined if no operation can be first. */
   readonly last: Placed<State, Input, Output> | undefined;
-  /** Returned operations of which one had to be next, were it not for those that never returned. */
+  /** The returned operations that could be next, disregarding operations that never returned. */
   readonly candidates: readonly Operation<Input, Output>[];
 }
 
 export class LinearizationSearch<State, Input, Output> {
   readonly #model: Model<State, Input, Output>;
   readonly #accepts: (expected: Output, output: Output) => boolean;
-  /** By their calls, as #pending. */
+  /** Sorted by call time, as is `#pending`. */
   readonly #returned: Operation<Input, Output>[] = [];
   readonly #pending: Operation<Input, Output>[] = [];
-  /** Nodes of the list, where their calls would be. */
+  /** The node numbers that the pending operations' calls would have in the list. */
   readonly #pendingCalls: number[] = [];
   readonly #list: EventList;
   readonly #placed: PlacedSet;
   readonly #placedPending: PlacedSet;
-  /** What was placed and the state after it: another way to the same leads to the same. */
+  /**
+   * The visited pairs of placed set and state. Reaching a pair again by another path cannot give a new
+   * result.
+   */
   readonly #seen = new Set<string>();
   readonly #initial: State;
   #last: Placed<State, Input, Output> | undefined;
@@ -77,7 +83,7 @@ export class LinearizationSearch<State, Input, Output> {
     this.#placedPending = new PlacedSet(this.#pending.length);
   }
 
-  /** Gives up, as 'unknown', once the model has taken about `stepsMax` steps. */
+  /** Runs the search. Returns the verdict 'unknown' after about `stepsMax` model steps. */
   run(stepsMax: number): SearchResult<State, Input, Output> {
     const list = this.#list;
     let at = list.first;
@@ -90,7 +96,7 @@ export class LinearizationSearch<State, Input, Output> {
         at = this.#place(at) ? list.first : list.after(at);
         continue;
       }
-      // The operation that returns here has to be placed now, unless others come first.
+      // The operation that returns here must be placed now, unless a pending operation precedes it.
       if (this.#placePending(at, pendingIndex)) {
         at = list.first;
         pendingIndex = 0;
@@ -122,7 +128,10 @@ export class LinearizationSearch<State, Input, Output> {
     return this.#last?.returned ?? 0;
   }
 
-  /** Whether the call's operation gave what the model gives, and leads to something new. */
+  /**
+   * Places the operation and returns true if its output matches the model and the resulting pair is
+   * unvisited.
+   */
   #place(call: number): boolean {
     const index = this.#list.callerOf(call);
     const operation = this.#returned[index];
@@ -139,14 +148,14 @@ export class LinearizationSearch<State, Input, Output> {
     return true;
   }
 
-  /** Places the first operation from `index` on that was called before `node` and never returned. */
+  /** Places the first usable pending operation, from `index` onwards, that was called before `node`. */
   #placePending(node: number, index: number): boolean {
     const before = this.#state;
     for (; this.#pendingCalls[index] < node; index++) {
       if (this.#placedPending.has(index)) continue;
       const { state } = this.#model.step(before, this.#pending[index].input);
       this.#steps++;
-      // What changes nothing may as well not have happened.
+      // An operation without an effect can be treated as not having happened.
       if (this.#model.key(state) === this.#model.key(before)) continue;
       this.#placedPending.add(index);
       if (this.#isNew(state)) {
@@ -179,7 +188,7 @@ export class LinearizationSearch<State, Input, Output> {
     return this.#seen.size > before;
   }
 
-  /** Among orders of one length the one found first. */
+  /** Records the current order if it is the longest so far. The first order found wins a tie. */
   #keepLongest(node: number): void {
     const first = this.#candidates.length === 0;
     if (!first && this.#returnedSoFar() <= (this.#longest?.returned ?? 0)) return;

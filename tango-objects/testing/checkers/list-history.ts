@@ -1,6 +1,6 @@
 /**
- * What the reads of list transactions tell without looking at cycles: which transactions happened, in
- * which order the values of each list were appended, and reads that no order explains.
+ * Analyzes the reads of list transactions before any cycle search. It determines which transactions took
+ * effect, the append order of each list, and the reads that no order can explain.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DirectAnomaly } from './anomaly.ts';
@@ -9,21 +9,21 @@ import { inWords } from './value-key.ts';
 
 export interface Append {
   readonly transaction: number;
-  /** The transaction's append to this list before this one. */
+  /** The value that the same transaction previously appended to this list. */
   readonly previous: ListValue | undefined;
-  /** Whether the transaction appends nothing more to this list. */
+  /** Whether this is the transaction's last append to this list. */
   isLast: boolean;
 }
 
 export interface ListOfKey {
   readonly key: ListKey;
   readonly appends: Map<ListValue, Append>;
-  /** The longest that was read. */
+  /** The longest version of the list that was read. */
   readonly order: ListValue[];
   readonly inOrder: Set<ListValue>;
-  /** Whose read shows the order. */
+  /** The transaction that read `order`. */
   orderReader: number;
-  /** By turns a transaction, and how much of the order it found there. */
+  /** Flattened pairs of a reading transaction and the length of the prefix that it read. */
   readonly reads: number[];
 }
 
@@ -38,12 +38,12 @@ const NOTHING: readonly ListValue[] = [];
 
 export class ListHistory {
   readonly lists: ListOfKey[] = [];
-  /** 1 for each transaction that is 'ok', or 'unknown' and another one saw it. */
+  /** 1 for each transaction that is 'ok', or that is 'unknown' and was observed by another transaction. */
   readonly happened: Uint8Array;
   readonly #byKey = new Map<ListKey, ListOfKey>();
   readonly #transactions: readonly Transaction[];
   readonly #report: Report;
-  /** Happened, and its reads are still to be looked at. */
+  /** Transactions that took effect and whose reads have not been processed yet. */
   readonly #waiting: number[] = [];
 
   constructor(transactions: readonly Transaction[], report: Report) {
@@ -91,7 +91,10 @@ export class ListHistory {
     return list;
   }
 
-  /** Takes from each read what the transaction appended itself; the first rest counts, others repeat it. */
+  /**
+   * Processes a transaction's reads, stripping its own appends. The first read of a list is recorded; later
+   * reads must match it.
+   */
   #takeIn(i: number): void {
     const appended = new Map<ListKey, ListValue[]>();
     const found = new Map<ListKey, readonly ListValue[]>();
@@ -161,7 +164,7 @@ export class ListHistory {
     this.#report('G1b', [i, last.transaction], list.key, why);
   }
 
-  /** A value that no read before this one showed in its place; `seen` are those before it. */
+  /** Checks a value that no earlier read had at this index. `seen` holds the values that precede it. */
   #takeInValue(
     i: number,
     list: ListOfKey,
@@ -196,7 +199,7 @@ export class ListHistory {
   }
 }
 
-/** The end of a list tells where it was read. */
+/** Formats a list by its last values, which identify the version that was read. */
 export function show(values: readonly ListValue[]): string {
   const shown = values.slice(-6).map((value) => inWords(value));
   return `[${values.length > 6 ? `… ${values.length - 6} more, ` : ''}${shown.join(', ')}]`;

@@ -1,4 +1,4 @@
-/** Transactions over lists, as a history has them. */
+/** The format of list transactions in a history. */
 import type { Interval } from './event-order.ts';
 
 export type ListKey = string | number;
@@ -6,19 +6,19 @@ export type ListKey = string | number;
 export type ListValue = string | number;
 
 export type ListOperation =
-  /** `value` is appended to this list once in the whole history. */
+  /** `value` must be appended to this list only once in the whole history. */
   | { readonly type: 'append'; readonly key: ListKey; readonly value: ListValue }
-  /** `values` is the list as found, own appends included; undefined: not known. */
+  /** `values` is the list that was read, including the transaction's own appends, or undefined if unknown. */
   | { readonly type: 'read'; readonly key: ListKey; readonly values?: readonly ListValue[] };
 
 export interface Transaction extends Interval {
   readonly operations: readonly ListOperation[];
   /**
-   * 'fail': it certainly did not happen, and no other may see it. 'unknown': it happened, at any time
-   * after its call, if a transaction that happened saw an append of it; else it is left out. What it
-   * read counts if it happened.
+   * 'fail' means that the transaction certainly did not take effect, so no other transaction may observe
+   * it. An 'unknown' transaction counts as committed, at any time after its call, if a committed
+   * transaction read one of its appends. Otherwise it is ignored, along with its reads.
    */
   readonly outcome: 'ok' | 'fail' | 'unknown';
-  /** For explanations; `T` and its index in the history otherwise. */
+  /** The name used in explanations. The default is `T` followed by the index in the history. */
   readonly name?: string;
 }

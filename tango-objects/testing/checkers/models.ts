@@ -7,7 +7,7 @@ export type RegisterInput =
   | { readonly type: 'set'; readonly value: unknown }
   | { readonly type: 'compareAndSet'; readonly expected: unknown; readonly value: unknown };
 
-/** get gives the value, set undefined, compareAndSet whether it has set. */
+/** `get` returns the value, `set` returns undefined, and `compareAndSet` returns whether it succeeded. */
 export function registerModel(initial?: unknown): Model<unknown, RegisterInput> {
   return {
     init: () => initial,
@@ -24,7 +24,7 @@ export function registerModel(initial?: unknown): Model<unknown, RegisterInput> 
 
 export type CounterInput = { readonly type: 'get' } | { readonly type: 'add'; readonly n: number };
 
-/** Both give the sum; that of add is with what it added. */
+/** `get` returns the sum, and `add` returns the sum after the addition. */
 export function counterModel(initial = 0): Model<number, CounterInput, number> {
   return {
     init: () => initial,
@@ -41,12 +41,12 @@ export type MapInput =
   | { readonly type: 'get' | 'has' | 'delete'; readonly key: unknown }
   | { readonly type: 'set' | 'setIfAbsent'; readonly key: unknown; readonly value: unknown };
 
-/** What one key holds: nothing, or a value, which may be undefined. */
+/** The state of one key: absent, or a value, which may be undefined. */
 type Held = readonly [] | readonly [unknown];
 
 /**
- * Each key is checked by itself. get gives the value or undefined, has whether there is one, set
- * undefined, delete whether there was one, setIfAbsent whether it has set.
+ * Each key is a separate partition. `get` returns the value or undefined, and `set` returns undefined.
+ * `has` and `delete` return whether the key was present, and `setIfAbsent` returns whether it was absent.
  */
 export function mapModel(): Model<Held, MapInput> {
   return {
@@ -76,7 +76,7 @@ export type QueueInput =
   | { readonly type: 'enqueue'; readonly value: unknown }
   | { readonly type: 'dequeue' };
 
-/** First in, first out; dequeue gives undefined when there is nothing. Steps cost the queue's length. */
+/** A FIFO queue. `dequeue` returns undefined if it is empty. Each step is linear in the queue's length. */
 export function queueModel(): Model<readonly unknown[], QueueInput> {
   return {
     init: () => [],
@@ -89,7 +89,7 @@ export function queueModel(): Model<readonly unknown[], QueueInput> {
   };
 }
 
-/** As the call looks in a program. */
+/** Formats an input as a call in source code. */
 function describe({ type, ...given }: { readonly type: string }): string {
   return `${type}(${Object.values(given).map(inWords).join(', ')})`;
 }

@@ -1,29 +1,32 @@
-/** What clients have called, and what an object would have answered to one alone. */
+/** Recorded operations, and the sequential model that they are checked against. */
 import type { Interval } from './event-order.ts';
 
-/** One call by one client, from before it was made until after it came back. */
+/** One call by one client. The interval starts before the call is made and ends after it returns. */
 export interface Operation<Input, Output = unknown> extends Interval {
   readonly input: Input;
   /**
-   * Means nothing where `return` is Infinity: such an operation may have happened, at any time after
-   * its call, or not. One that is known not to have happened is left out of the history.
+   * Ignored if `return` is Infinity. Such an operation may have taken effect at any time after its call, or
+   * never. Omit operations that are known to have had no effect from the history.
    */
   readonly output?: Output;
-  /** For explanations. */
+  /** The client's name in explanations. */
   readonly client?: string | number;
 }
 
-/** What the object would do if there were only one client. */
+/** The sequential specification of an object. */
 export interface Model<State, Input, Output = unknown> {
   init(): State;
-  /** Leaves `state` as it is. */
+  /** Must not mutate `state`. */
   step(state: State, input: Input): { readonly state: State; readonly output: Output };
-  /** Equal for equal states, different for different ones. */
+  /** Returns a string that is equal for two states exactly if the states are equal. */
   key(state: State): string;
-  /** Operations of different partitions have nothing to do with each other. Absent: there is one. */
+  /** Returns the operation's partition. Partitions are independent. By default there is one partition. */
   partition?(input: Input): unknown;
-  /** Whether `output` will do where the model gives `expected`. Absent: if they are equal in value. */
+  /**
+   * Returns whether `output` is acceptable when the model returns `expected`. The default is value
+   * equality.
+   */
   accepts?(expected: Output, output: Output): boolean;
-  /** Absent: as the inspector shows it. */
+  /** Formats an input. The default uses `util.inspect`. */
   describe?(input: Input): string;
 }

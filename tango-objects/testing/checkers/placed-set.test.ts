@@ -5,9 +5,9 @@ import { PlacedSet } from './placed-set.ts';
 
 const placedSet = suite('placed set');
 
-placedSet('has a key of its own for each set, whichever way it came about', () => {
+placedSet('gives each set a unique key regardless of how the set was built', () => {
   const index = fc.nat(95);
-  // Sets as a search makes them: everything up to somewhere, a few more, a few less.
+  // Build sets as a search does: a full prefix, with a few members added or removed.
   const full = fc.nat(96);
   const changes = fc.array(index, { maxLength: 6 });
   const setsByKey = new Map<string, string>();
@@ -37,7 +37,7 @@ placedSet('has a key of its own for each set, whichever way it came about', () =
   );
 });
 
-placedSet('has one key for sets that were fuller before', () => {
+placedSet('restores the key after members are added and removed again', () => {
   const placed = new PlacedSet(200);
   const empty = placed.key();
   for (const one of [5, 40, 150]) placed.add(one);
@@ -49,7 +49,7 @@ placedSet('has one key for sets that were fuller before', () => {
   assert.is(placed.key(), empty);
 });
 
-placedSet('has a short key while nearly all are placed in turn', () => {
+placedSet('has a short key when members are added almost in order', () => {
   const placed = new PlacedSet(100_000);
   for (let one = 0; one < 90_000; one++) placed.add(one);
   placed.add(90_010);

@@ -1,12 +1,12 @@
 /**
- * Which operations have been placed, and a text for it that is short because operations are numbered
- * by their calls: all below some word are placed, none above another.
+ * A bit set of the placed operations, with a short string key. Operations are numbered in call order, so
+ * the low words are full and the high words are empty. The key lists only the words in between.
  */
 export class PlacedSet {
   readonly #words: Int32Array;
-  /** Invariant: all words below are full, and this one is not. */
+  /** Invariant: all words below this index are full, and the word at this index is not. */
   #low = 0;
-  /** Invariant: all words from here on are empty. */
+  /** Invariant: all words from this index onwards are empty. */
   #end = 0;
 
   constructor(size: number) {
@@ -31,7 +31,7 @@ export class PlacedSet {
     while (this.#end > 0 && this.#words[this.#end - 1] === 0) this.#end--;
   }
 
-  /** Equal for equal sets of this size, and different for different ones. */
+  /** Returns a string that is equal for two sets of the same capacity exactly if the sets are equal. */
   key(): string {
     let key = `${this.#low}`;
     for (let word = this.#low; word < this.#end; word++) key += `,${this.#words[word]}`;

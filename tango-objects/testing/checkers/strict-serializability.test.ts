@@ -1,4 +1,4 @@
-/** Each history that must be accepted stands beside one that must be refused, and differs little. */
+/** Each history that must be accepted is paired with a similar history that must be rejected. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Anomaly } from './anomaly.ts';
@@ -7,7 +7,10 @@ import { checkStrictSerializability } from './strict-serializability.ts';
 
 const strict = suite('strict serializability');
 
-/** A word for each operation: `x+1` appends 1 to x, `x=1,2` reads x, `x?` reads what is not known. */
+/**
+ * Parses an operation: `x+1` appends 1 to x, `x=1,2` reads x as [1, 2], and `x?` is a read with an unknown
+ * result.
+ */
 function operationOf(word: string): ListOperation {
   const key = word[0];
   const rest = word.slice(2);
@@ -20,7 +23,7 @@ function at(call: number, end: number, words: string, outcome: Transaction['outc
   return { operations: words.split(' ').map(operationOf), outcome, call, return: end };
 }
 
-/** Concurrent with everything. */
+/** Returns a transaction that is concurrent with all others. */
 function some(words: string, outcome: Transaction['outcome'] = 'ok'): Transaction {
   return at(0, 1000, words, outcome);
 }
@@ -31,7 +34,7 @@ function accepts(...transactions: Transaction[]): void {
   assert.equal(result.anomalies, []);
 }
 
-/** The types of all anomalies. */
+/** Returns the types of all anomalies. */
 function typesOf(...transactions: Transaction[]): string[] {
   const result = checkStrictSerializability(transactions);
   assert.is(result.verdict, result.anomalies.length === 0 ? 'ok' : 'violation');
@@ -49,19 +52,19 @@ function kindsOf(anomaly: Anomaly): string {
   return kinds.sort().join(' ');
 }
 
-strict('accepts what is empty, and what is one after the other', () => {
+strict('accepts empty and sequential histories', () => {
   accepts();
   accepts(at(0, 1, 'x+1 y+1'), at(2, 3, 'x=1 x+2 x=1,2 y=1'), at(4, 5, 'y=1 x=1,2'));
 });
 
-strict('finds G0: appends of two transactions that alternate', () => {
+strict('finds G0: interleaved appends of two transactions', () => {
   accepts(some('x+1 y+1'), some('x+2 y+2'), some('x=1,2 y=1,2'));
   const anomaly = only(some('x+1 y+1'), some('x+2 y+2'), some('x=1,2'), some('y=2,1'));
   assert.is(anomaly.type, 'G0');
   assert.is(kindsOf(anomaly), 'ww ww');
 });
 
-strict('finds G1a: a read of a transaction that failed', () => {
+strict('finds G1a: a read from a failed transaction', () => {
   accepts(some('x+1', 'fail'), some('x='));
   assert.equal(typesOf(some('x+1', 'fail'), some('x=1')), ['G1a']);
 });
@@ -126,7 +129,7 @@ strict('finds a garbage read, a duplicate and incompatible orders', () => {
   assert.ok(typesOf(some('x+1 x+2'), some('x=2')).includes('incompatible-order'));
 });
 
-strict('looks at every value of a read that disagrees with another', () => {
+strict('checks every value of a read that disagrees with another read', () => {
   const good = [some('x+1'), some('x+2'), some('x=1,2')];
   const types = (words: string, ...more: Transaction[]) => typesOf(...good, some(words), ...more);
   assert.equal(types('x=2,7'), ['incompatible-order', 'garbage-read']);
@@ -160,7 +163,7 @@ strict('finds G0-realtime, G1c-realtime and G2-item-realtime', () => {
   const future = only(at(0, 10, 'x=1'), at(11, 20, 'x+1'));
   assert.is(future.type, 'G1c-realtime');
   assert.is(kindsOf(future), 'realtime wr');
-  // In the order of their reads the last comes first, and has returned before.
+  // The reads require the last transaction to precede the first, which returned before the last was called.
   const missed = [at(0, 10, 'x+1'), at(0, 30, 'x= y+1')];
   accepts(...missed, at(10, 40, 'y='));
   const skew = only(...missed, at(11, 40, 'y='));
@@ -168,14 +171,14 @@ strict('finds G0-realtime, G1c-realtime and G2-item-realtime', () => {
   assert.is(kindsOf(skew), 'realtime rw rw');
 });
 
-strict('takes real time through a transaction that has nothing to do with it', () => {
+strict('follows real-time order through an unrelated transaction', () => {
   accepts(at(0, 10, 'x+1'), at(11, 20, 'z='), at(9, 30, 'x='));
   assert.equal(typesOf(at(0, 10, 'x+1'), at(11, 20, 'z='), at(21, 30, 'x=')), [
     'G-single-realtime',
   ]);
 });
 
-strict('tells real time in one step, however much happened meanwhile', () => {
+strict('reports a chain of real-time edges as one dependency', () => {
   const meanwhile = Array.from({ length: 50 }, (_, i) => at(20 + 2 * i, 21 + 2 * i, `z+${i}`));
   const seen = meanwhile.map((_, i) => i).join();
   const stale = only(at(0, 10, 'x+1'), ...meanwhile, at(300, 310, 'x='), at(320, 330, `z=${seen}`));
@@ -184,7 +187,7 @@ strict('tells real time in one step, however much happened meanwhile', () => {
   assert.is(stale.dependencies[0].to, stale.dependencies[1].from);
 });
 
-strict('takes an unknown transaction as happened if another one saw it, and else not', () => {
+strict('treats an unknown transaction as committed only if another transaction observed it', () => {
   const unknown = at(0, 10, 'x+1 y+1', 'unknown');
   accepts(unknown, at(20, 30, 'x='));
   accepts(unknown, at(20, 30, 'x='), at(40, 50, 'x=1 y=1'));
@@ -194,12 +197,13 @@ strict('takes an unknown transaction as happened if another one saw it, and else
   assert.is(checkStrictSerializability([unknown, some('x=1')]).happened, 2);
 });
 
-strict('takes what an unknown transaction read as read, if another one saw it', () => {
+strict('checks the reads of an unknown transaction only if another transaction observed it', () => {
   const first = some('x+1', 'unknown');
   const second = some('x=1 y+1', 'unknown');
   accepts(first, some('x=7 y+1', 'unknown'), some('x= y='));
   assert.equal(typesOf(first, some('x=7 y+1', 'unknown'), some('y=1')), ['garbage-read']);
-  // The second was seen, so it happened, and so did the first, which it saw.
+  // The second transaction was observed, so it committed. It observed the first, so the first committed
+  // too.
   assert.equal(typesOf(first, second, some('x= y=1')), ['G-single']);
   accepts(first, some('x? y+1', 'unknown'), some('x= y=1'));
 });
@@ -231,7 +235,7 @@ strict('explains in which order two appends were seen', () => {
   assert.ok(anomaly.explanation.includes(why), anomaly.explanation);
 });
 
-strict('explains by the values and reads of the transactions in the cycle', () => {
+strict('explains a cycle with the values and reads of its transactions', () => {
   const before = [some('x+1 x+2'), some('x+3'), some('x='), some('x+4', 'unknown')];
   const lost = only(...before, some('x+5 y+1'), some('x=1,2,3 y=1'));
   assert.is(lost.type, 'G-single');
@@ -242,7 +246,7 @@ strict('explains by the values and reads of the transactions in the cycle', () =
   assert.ok(order.explanation.includes(why), order.explanation);
 });
 
-strict('tells a short cycle where there are longer ones, whatever comes first', () => {
+strict('reports the shortest cycle regardless of input order', () => {
   const circle = [some('a+1 b=1 c=1'), some('b+1 a=1'), some('c+1 b=1')];
   const skew = [
     some('x= y=1 q= r=1'),
@@ -263,7 +267,7 @@ strict('tells a short cycle where there are longer ones, whatever comes first', 
   }
 });
 
-strict('names each component of cycles, and counts what it does not tell', () => {
+strict('reports one cycle per component and counts omitted anomalies', () => {
   const cycles = ['x', 'y', 'z'].flatMap((key) => [
     some(`${key}= ${key}+1`),
     some(`${key}= ${key}+2`),
@@ -275,7 +279,7 @@ strict('names each component of cycles, and counts what it does not tell', () =>
   assert.match(result.explanation, /anomalies=16\n[\s\S]*\n… and 6 more$/);
 });
 
-strict('refuses to check a value that is appended twice, and a return before its call', () => {
+strict('rejects a value that is appended twice, and a return before its call', () => {
   const invalid = (error: { code?: string }) => error.code === 'ERR_INVALID_ARGUMENT';
   accepts(some('x+1'), some('y+1'));
   assert.throws(() => checkStrictSerializability([some('x+1'), some('x+1')]), invalid);

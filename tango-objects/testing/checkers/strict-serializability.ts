@@ -1,8 +1,8 @@
 /**
- * Is there one order of the transactions in which each read what it read, and that agrees with real
- * time? In the manner of Elle (Kingsbury and Alvaro 2020), for transactions that append to lists and
- * read them: a list shows in which order it was appended to, so cycles are found in linear time, and a
- * violation names the anomaly and tells why each transaction had to come before the next. An example:
+ * Checks strict serializability: whether some serial order of the transactions respects real time and
+ * explains every read. As in Elle (Kingsbury and Alvaro 2020), transactions append to lists and read them.
+ * A list reveals its append order, so cycles are found in linear time. A violation names the anomaly and
+ * explains why each transaction had to precede the next. For example:
  *
  *   const result = checkStrictSerializability([
  *     { operations: [{ type: 'append', key: 'x', value: 1 }], outcome: 'ok', call: 0, return: 1 },
@@ -20,21 +20,28 @@ import { inWords } from './value-key.ts';
 
 export interface StrictSerializabilityResult {
   readonly verdict: 'ok' | 'violation';
-  /** The first of each direct kind, and the gravest of the smallest components of cycles. */
+  /**
+   * The first few direct anomalies of each type, and the most severe cycle in each of the smallest
+   * components.
+   */
   readonly anomalies: readonly Anomaly[];
-  /** How many there are in all: of `anomalies` and those that are left out. */
+  /** The total number of anomalies, including those omitted from `anomalies`. */
   readonly anomalyCount: number;
-  /** All of `anomalies`, in words. */
+  /** A human-readable description of `anomalies`. */
   readonly explanation: string;
   readonly transactions: number;
-  /** Those with outcome 'ok', and the unknown ones that another one saw. */
+  /** The number of transactions that are 'ok', or that are 'unknown' and were observed. */
   readonly happened: number;
 }
 
 const OF_ONE_KIND_MAX = 5;
 const CYCLES_MAX = 20;
 
-/** Blocks. ERR_INVALID_ARGUMENT for a value appended twice to a list, and for a return before a call. */
+/**
+ * Checks a history synchronously.
+ *
+ * @throws ERR_INVALID_ARGUMENT if a value is appended to a list twice, or a return precedes its call.
+ */
 export function checkStrictSerializability(
   transactions: readonly Transaction[],
 ): StrictSerializabilityResult {
@@ -69,7 +76,7 @@ export function checkStrictSerializability(
 
 interface Step {
   readonly kind: number;
-  /** Of the graph; -1 for real time between any two. */
+  /** The edge in the graph, or -1 for a transitive real-time step. */
   readonly edge: number;
   readonly from: number;
   readonly to: number;
@@ -98,7 +105,10 @@ class Explainer {
     return { type, transactions: dependencies.map(({ from }) => from), dependencies, explanation };
   }
 
-  /** A way through the end of a list is one step; no cycle starts at such a node. */
+  /**
+   * Converts edges to steps. A path through a list's end node becomes one step. No cycle starts at an end
+   * node.
+   */
   #stepsOf(edges: readonly number[]): Step[] {
     const { from, to, kinds } = this.#graph;
     return edges.flatMap((edge, i) => {
@@ -110,8 +120,8 @@ class Explainer {
   }
 
   /**
-   * The graph has real time only between neighbours; for people it goes all the way. It cannot replace
-   * what names the cycle: then there would be a cycle of a graver kind.
+   * Replaces runs of steps with a single real-time step, since the graph links only immediate predecessors.
+   * This cannot remove the edges that classify the cycle, because a more severe cycle would then exist.
    */
   #shortened(steps: readonly Step[]): Step[] {
     const start = steps.findIndex(({ kind }) => kind !== REALTIME);

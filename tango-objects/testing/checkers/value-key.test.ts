@@ -11,7 +11,7 @@ const DIFFERENT = [
   ...[{ a: { b: 2 } }, { a: undefined }, [['a', 1]], new Uint8Array([1]), new Uint8Array([1, 1])],
 ];
 
-valueKeys('tells different values apart', () => {
+valueKeys('gives different values different keys', () => {
   for (const [i, one] of DIFFERENT.entries()) {
     for (const [j, other] of DIFFERENT.entries()) {
       const what = `${inWords(one)} and ${inWords(other)}`;
@@ -21,7 +21,7 @@ valueKeys('tells different values apart', () => {
   }
 });
 
-valueKeys('takes equal values as equal', () => {
+valueKeys('gives equal values the same key', () => {
   const bare = Object.assign(Object.create(null), { a: 1, b: 2 });
   const pairs = [
     [0, -0],
@@ -40,7 +40,7 @@ valueKeys('takes equal values as equal', () => {
   }
 });
 
-valueKeys('refuses what has no value of its own', () => {
+valueKeys('rejects unsupported types', () => {
   const invalid = (error: { code?: string }) => error.code === 'ERR_INVALID_ARGUMENT';
   for (const value of [() => 1, Symbol('a'), new Map(), new Date(0), [new Set()]]) {
     assert.throws(() => valueKey(value), invalid);

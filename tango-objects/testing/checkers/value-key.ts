@@ -1,11 +1,11 @@
 /**
- * Values as texts: equal values have equal texts, and different values different ones. A search that
- * remembers where it has been relies on both. Independent of the codec of the log, which may be wrong.
+ * Maps values to strings that are equal exactly if the values are equal. The search's memoization relies on
+ * both directions. This module does not use the log's codec, which is itself under test.
  */
 import { inspect } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
 
-/** -0 is 0 and NaN is itself; the order of an object's properties means nothing. */
+/** Returns a value's key. -0 equals 0, NaN equals itself, and property order is ignored. */
 export function valueKey(value: unknown): string {
   switch (typeof value) {
     case 'string':
@@ -27,18 +27,18 @@ export function valueKey(value: unknown): string {
 
 export function isSameValue(one: unknown, other: unknown): boolean {
   if (one === other) return true;
-  // Different primitives of one type need no texts; NaN does.
+  // Primitives that differ need no keys, except for NaN.
   if (typeof one !== 'object' && !Number.isNaN(one)) return false;
   return typeof one === typeof other && valueKey(one) === valueKey(other);
 }
 
-/** A value on one line, cut where it is long. */
+/** Formats a value on one line, truncating long values. */
 export function inWords(value: unknown): string {
   const options = { breakLength: Infinity, compact: true, depth: 4, maxArrayLength: 8 };
   return inspect(value, { ...options, maxStringLength: 60 });
 }
 
-// Each part says where it ends, so that no two sequences of parts make one text.
+// Each part is self-delimiting, so different sequences of parts never produce the same string.
 function objectKey(value: object): string {
   if (Array.isArray(value)) return `[${value.length}:${value.map(valueKey).join('')}`;
   if (value instanceof Uint8Array) return `x${Buffer.from(value).toString('hex')};`;

@@ -1,6 +1,6 @@
 /**
- * State in a bounded log: what fits runs for ever, what does not is refused at once, with the
- * sizes, and what makes it smaller always goes through.
+ * Tests state in a size-limited log. State that fits can be updated indefinitely. State that does not fit
+ * is rejected immediately, with the sizes in the error. Changes that shrink the state always succeed.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,10 @@ bounded.after.each(() => logs.close());
 
 type Values = TangoMap<number, Uint8Array>;
 
-/** Of so many values, under so many keys, how many were refused: all of them for lack of room. */
+/**
+ * Sets `count` values over `keys` keys and resolves to the number of rejections, which must all be
+ * ERR_LOG_FULL.
+ */
 async function refused(map: Values, count: number, keys: number, bytes: number): Promise<number> {
   let refusals = 0;
   for (let i = 0; i < count; i++) {
@@ -52,7 +55,7 @@ function checkFull(error: unknown): void {
   assert.match((error as TangoError).message, /needed=\d+, free=\d+/);
 }
 
-/** What was refused has changed nothing, and the log goes on as if it had not been asked. */
+/** Checks that the rejected changes had no effect and that the log still works. */
 async function goesOn(tango: Tango, map: Values): Promise<void> {
   const other = await logs.attach(tango);
   const same: Values = await other.map('m');
@@ -76,7 +79,7 @@ interface Shape {
   readonly entryBytesMax?: number;
 }
 
-/** Each more than the log holds. */
+/** Workloads whose state fits. Each test writes more bytes in total than the log can hold. */
 const BEARABLE: readonly Shape[] = [
   { logBytes: 8 * MIB, keys: 1, bytes: 1e6 },
   { logBytes: 8 * MIB, keys: 1, bytes: 2_300_000 },
@@ -87,7 +90,7 @@ const BEARABLE: readonly Shape[] = [
   { logBytes: MIB, keys: 1, bytes: 300_000, entryBytesMax: 4096 },
   { logBytes: MIB, keys: 40, bytes: 9_000, entryBytesMax: 4096 },
   { logBytes: 256 * KIB, keys: 1, bytes: 60_000, entryBytesMax: 4096 },
-  // What names the parts of a checkpoint does not fit an entry, nor does what names the parts of that.
+  // Here a checkpoint's part list does not fit in one entry, and neither does the part list of that list.
   { logBytes: 256 * KIB, keys: 60, bytes: 60, entryBytesMax: 64 },
 ];
 
@@ -104,7 +107,7 @@ function named({ logBytes, keys, bytes }: Shape): string {
   return `${keys} times ${bytes} bytes in a log of ${logBytes}`;
 }
 
-/** Where every step waits for another thread, not all of them; in a short run a few in small logs. */
+/** Selects a subset of the shapes for the slower mailbox link. A short run uses only a few small logs. */
 function chosenFor(link: LinkKind, shapes: readonly Shape[]): readonly Shape[] {
   if (!IS_LONG)
     return someOf(
@@ -116,7 +119,7 @@ function chosenFor(link: LinkKind, shapes: readonly Shape[]): readonly Shape[] {
 
 for (const link of LINKS) {
   for (const { keys, bytes, ...options } of chosenFor(link, BEARABLE)) {
-    bounded(`${named({ keys, bytes, ...options })} runs for ever, ${link}`, async () => {
+    bounded(`${named({ keys, bytes, ...options })} can be overwritten indefinitely, ${link}`, async () => {
       const tango = await logs.open({ ...options, link });
       const map: Values = await tango.map('m');
       const count = Math.ceil((1.3 * options.logBytes) / bytes);
@@ -126,7 +129,7 @@ for (const link of LINKS) {
     });
   }
   for (const { keys, bytes, ...options } of chosenFor(link, TOO_MUCH)) {
-    bounded(`${named({ keys, bytes, ...options })} are refused, ${link}`, async () => {
+    bounded(`${named({ keys, bytes, ...options })} are rejected, ${link}`, async () => {
       const tango = await logs.open({ ...options, link });
       const map: Values = await tango.map('m');
       assert.ok((await refused(map, keys + 3, keys, bytes)) > 0);
@@ -136,7 +139,7 @@ for (const link of LINKS) {
 }
 
 for (const link of LINKS) {
-  bounded(`values are deleted one by one where there is no room for more, ${link}`, async () => {
+  bounded(`values can be deleted one by one from a full log, ${link}`, async () => {
     const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
     const map: Values = await tango.map('m');
     assert.ok((await refused(map, 200, 200, 3000)) > 0);
@@ -148,7 +151,7 @@ for (const link of LINKS) {
   });
 }
 
-bounded('changes of one turn that are too much are refused, not those before', async () => {
+bounded('rejects only the changes of a tick that exceed the limit', async () => {
   const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
   const map: Values = await tango.map('m');
   const changes = Array.from({ length: 200 }, (_, i) => map.set(i, new Uint8Array(4000)));
@@ -161,7 +164,7 @@ bounded('changes of one turn that are too much are refused, not those before', a
 });
 
 inLongRun(bounded)(
-  'changes that were made while a checkpoint was written leave room for the next one',
+  'changes made during a checkpoint leave space for the next checkpoint',
   async () => {
     const cases = [
       [2 * MIB, 300],
@@ -182,7 +185,7 @@ inLongRun(bounded)(
   },
 );
 
-inLongRun(bounded)('the largest value that there is is put into the log again', async () => {
+inLongRun(bounded)('the largest accepted value can be relocated', async () => {
   const tango = await logs.open({ logBytes: 2 * MIB, entryBytesMax: 1024, link: 'direct' });
   const map = await tango.map<number, Uint8Array>('m', { values: 'log' });
   let bytes = 125_000;
@@ -192,7 +195,7 @@ inLongRun(bounded)('the largest value that there is is put into the log again', 
   assert.equal(map.get(0), new Uint8Array(bytes).fill(7));
 });
 
-inLongRun(bounded)('two threads write large values at once', async () => {
+inLongRun(bounded)('two threads can write large values concurrently', async () => {
   const tango = await logs.open({ logBytes: 8 * MIB, link: LINKS.at(-1) });
   const other = await logs.attach(tango);
   const map: Values = await tango.map('m');
@@ -208,7 +211,7 @@ inLongRun(bounded)('two threads write large values at once', async () => {
 
 for (const link of LINKS) {
   inLongRun(bounded)(
-    `several threads write and join while states fill 0.45 of the log, ${link}`,
+    `threads can write and attach while the state fills 45 % of the log, ${link}`,
     async () => {
       const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link });
       const map: Values = await tango.map('m');
@@ -232,7 +235,7 @@ for (const link of LINKS) {
   );
 }
 
-bounded('there is one warning, before anything is refused', async () => {
+bounded('warns once before rejecting any change', async () => {
   const codes: unknown[] = [];
   const noted = (warning: Error): number => codes.push((warning as NodeJS.ErrnoException).code);
   process.on('warning', noted);
@@ -250,7 +253,7 @@ bounded('there is one warning, before anything is refused', async () => {
   }
 });
 
-inLongRun(bounded)('a log that is too full for a checkpoint makes room by itself', async () => {
+inLongRun(bounded)('a log that is too full for a checkpoint frees space automatically', async () => {
   const full = async (tango: Tango): Promise<Values> => {
     const map: Values = await tango.map('m');
     assert.is(await refused(map, 400, 400, 1000), 0);
@@ -261,7 +264,7 @@ inLongRun(bounded)('a log that is too full for a checkpoint makes room by itself
   const map = await full(tango);
   assert.is(await refused(map, 100, 400, 1000), 0);
   await goesOn(tango, map);
-  // As an earlier version may have left it.
+  // An earlier version may have left a store in this state.
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
   try {
     const kept = { directory, durability: 'later' } as const;
@@ -278,7 +281,7 @@ inLongRun(bounded)('a log that is too full for a checkpoint makes room by itself
   }
 });
 
-bounded('a checkpoint that is asked for finds room, as often as it is asked for', async () => {
+bounded('repeated explicit checkpoints always find space', async () => {
   for (const link of LINKS) {
     const tango = await logs.open({ logBytes: MIB, link });
     const map: Values = await tango.map('m');
@@ -290,7 +293,7 @@ bounded('a checkpoint that is asked for finds room, as often as it is asked for'
   }
 });
 
-bounded('without compaction what does not fit is refused before any of it is there', async () => {
+bounded('without compaction, an oversized change is rejected before any part is written', async () => {
   const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
   const map: Values = await tango.map('m');
   const tail = tango.log.tailSync();
@@ -303,7 +306,7 @@ bounded('without compaction what does not fit is refused before any of it is the
   assert.is(tango.log.tailSync(), tail);
 });
 
-/** Its state is much larger than what made it. */
+/** An object whose state is much larger than its changes. */
 class Swelling extends TangoObject<number> {
   #bytes = 0;
 
@@ -328,7 +331,7 @@ class Swelling extends TangoObject<number> {
   }
 }
 
-inLongRun(bounded)('a state beyond the limit can be checkpointed, and made smaller', async () => {
+inLongRun(bounded)('a state above the limit can be checkpointed and shrunk', async () => {
   const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: 'direct' });
   const swelling = await tango.object(Swelling, 's');
   const map: Values = await tango.map('m');
@@ -342,7 +345,7 @@ inLongRun(bounded)('a state beyond the limit can be checkpointed, and made small
   await goesOn(tango, map);
 });
 
-bounded('refuses an object for which the next checkpoint would have no room', async () => {
+bounded('rejects a new object that would not fit in the next checkpoint', async () => {
   const tango = await logs.open({ logBytes: MIB / 4, entryBytesMax: 4096, link: 'direct' });
   let objects = 0;
   const create = () => tango.counter(`counter ${objects}`);
@@ -354,7 +357,7 @@ bounded('refuses an object for which the next checkpoint would have no room', as
 });
 
 inLongRun(bounded)(
-  'goes on for ever with several writers, and rarely looks at how much room there is',
+  'runs indefinitely with several writers and rarely checks the free space',
   async () => {
     const one = await logs.open({ logBytes: 4 * MIB, link: 'direct' });
     const other = await logs.attach(one);
@@ -376,10 +379,10 @@ inLongRun(bounded)(
 );
 
 inLongRun(bounded)(
-  'a checkpoint that a blocking call has begun ends although no other call follows',
+  'a checkpoint started by a synchronous call finishes without further calls',
   async () => {
     const { begin } = Follower.prototype;
-    // Reading what others write would help it on.
+    // Disable background playback, which would also drive the checkpoint.
     Follower.prototype.begin = () => {};
     try {
       const tango = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
@@ -396,7 +399,7 @@ inLongRun(bounded)(
 );
 
 inLongRun(bounded)(
-  'while a snapshot keeps the log from being trimmed, no checkpoint is attempted',
+  'attempts no checkpoint while a snapshot prevents trimming',
   async () => {
     const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
     const other = await logs.attach(one);

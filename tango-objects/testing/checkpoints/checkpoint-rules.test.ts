@@ -1,9 +1,9 @@
 /**
- * What makes checkpoints and trims safe, case by case (protocol.md#checkpoint): entries that come
- * between a mark and its record, writers that announce no snapshot, records whose parts are older than
- * themselves. CASE= runs those with it in their name.
+ * Tests each safety rule of checkpoints and trims (protocol.md#checkpoint): entries between a mark and its
+ * record, writers that do not announce their snapshot, and records whose parts precede them. `CASE=`
+ * selects tests by name.
  *
- * The objects are counters whose changes have keys, so that the sum tells which records took effect.
+ * The objects are counters whose changes carry keys, so the sum shows which records took effect.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -29,10 +29,10 @@ rules.after.each(() => logs.close());
 
 interface World {
   readonly tango: Tango;
-  /** Hosts a, and takes the checkpoints. */
+  /** Hosts object a and writes the checkpoints. */
   readonly keeper: ScriptedTango;
   readonly writer: ScriptedTango;
-  /** Of a client that plays every entry soon after it was written. */
+  /** Reads object b on a client that plays every entry soon after it is written. */
   readonly eager: () => number;
 }
 
@@ -48,7 +48,7 @@ async function world(options: OpenOptions = {}): Promise<World> {
   return { tango, keeper, writer, eager: () => b.value };
 }
 
-/** What object b is for a thread that begins now and was told no verdict. */
+/** Resolves to the value of object b on a new client without cached verdicts. */
 async function late(tango: Tango, names: readonly string[] = []): Promise<number> {
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
@@ -70,7 +70,7 @@ async function inFeed(tango: Tango, from: number): Promise<number> {
   return sum;
 }
 
-/** Every thread finds the same sum in b. */
+/** Asserts that every kind of reader finds the same sum in object b. */
 async function agreeOn(expected: number, { tango, eager }: World): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
@@ -83,7 +83,7 @@ function isTrimmed(tango: Tango, position: number): boolean {
   return tango.log.readSync(position).kind === 'trimmed';
 }
 
-rules('the states of a checkpoint are of its mark, whatever comes behind it', async () => {
+rules('a checkpoint stores the states at its mark, regardless of later entries', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   writer.write(updateOf(A, 1), updateOf(B, 1));
@@ -94,7 +94,7 @@ rules('the states of a checkpoint are of its mark, whatever comes behind it', as
   assert.is((await other.counter('a')).value, 11);
 });
 
-rules('an object that is made before the mark is in the checkpoint', async () => {
+rules('a checkpoint includes an object that is created just before the mark', async () => {
   const { tango, keeper, writer } = await world();
   keeper.aroundMark({
     before: () => {
@@ -109,7 +109,7 @@ rules('an object that is made before the mark is in the checkpoint', async () =>
   assert.is((await other.counter('young')).value, 4);
 });
 
-rules('a commit above a checkpoint from below its limit aborts, seen by any thread', async () => {
+rules('a commit after a checkpoint with a snapshot from below its limit aborts in every thread', async () => {
   const all = await world();
   const { tango, keeper, writer, eager } = all;
   eager();
@@ -118,7 +118,7 @@ rules('a commit above a checkpoint from below its limit aborts, seen by any thre
   const covered = await keeper.checkpoint();
   writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
   writer.write(commitOf(covered, readOf(A, 'y'), updateOf(B, 10)));
-  // Of an object that not every thread hosts, and what depends on it.
+  // A commit on an object that not every thread hosts, and a commit that depends on it.
   writer.write(commitOf(before, readOf(A, 'y'), updateOf(A, 1, 'z')));
   writer.write(commitOf(covered, readOf(A, 'z'), updateOf(B, 100)));
   await agreeOn(110, all);
@@ -126,7 +126,7 @@ rules('a commit above a checkpoint from below its limit aborts, seen by any thre
   assert.is(await inFeed(tango, covered), 110);
 });
 
-rules('a transaction that commits right after the mark does not keep the log', async () => {
+rules('a transaction that commits right after the mark does not prevent a trim', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   writer.write(updateOf(A, 1, 'x'));
@@ -155,7 +155,7 @@ rules('a large record with parts below the limit has no effect', async () => {
   await agreeOn(0, all);
 });
 
-rules('a commit between a mark and its record is judged without it', async () => {
+rules('a commit that precedes the record of a checkpoint is judged without it, even after the mark', async () => {
   const all = await world();
   const { tango, keeper, writer, eager } = all;
   const before = tango.log.tailSync();
@@ -170,7 +170,8 @@ rules('a commit between a mark and its record is judged without it', async () =>
   const covered = await keeper.checkpoint();
   await agreeOn(1, all);
   assert.is(await inFeed(tango, before), 1);
-  // Its snapshot was not announced: what it depends on stays, until the next checkpoint covers it.
+  // The snapshot was not announced. The entries that the commit depends on remain until the next checkpoint
+  // covers it.
   await keeper.forget(covered);
   assert.not(isTrimmed(tango, before));
   await agreeOn(1, all);
@@ -191,7 +192,7 @@ rules('a large record between a mark and its record keeps its parts', async () =
   await agreeOn(1, all);
 });
 
-rules('a snapshot that is held is kept, and what reads it may commit', async () => {
+rules('a held snapshot is not trimmed, and its transaction can commit', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   const snapshot = tango.log.tailSync();
@@ -207,7 +208,7 @@ rules('a snapshot that is held is kept, and what reads it may commit', async () 
   assert.is(await inFeed(tango, snapshot), 1);
 });
 
-rules('what is held after the checkpoint is not trimmed either', async () => {
+rules('a position that is held after the checkpoint is not trimmed', async () => {
   const { tango, keeper, writer } = await world();
   for (let i = 0; i < 5; i++) writer.write(updateOf(A, 1));
   const covered = await keeper.checkpoint();
@@ -219,7 +220,7 @@ rules('what is held after the checkpoint is not trimmed either', async () => {
   assert.ok(isTrimmed(tango, covered - 1));
 });
 
-rules('a checkpoint tells what has aborted among the entries that stay', async () => {
+rules('a checkpoint lists the aborted commits among the retained entries', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   const before = tango.log.tailSync();
@@ -237,7 +238,7 @@ rules('a checkpoint tells what has aborted among the entries that stay', async (
   await agreeOn(1, all);
 });
 
-rules('a large record among the entries that stay keeps its parts', async () => {
+rules('a large record among the retained entries keeps its parts', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   const update = updateOf(A, 1, 'x');
@@ -252,7 +253,7 @@ rules('a large record among the entries that stay keeps its parts', async () => 
   await agreeOn(10, all);
 });
 
-rules('a large record that has aborted needs no parts', async () => {
+rules('an aborted large record needs no parts', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   const before = tango.log.tailSync();
@@ -269,7 +270,7 @@ rules('a large record that has aborted needs no parts', async () => {
   writer.write(commitOf(snapshot, readOf(A, 'u'), updateOf(B, 10)));
   await agreeOn(11, all);
   assert.is(await inFeed(tango, at), 11);
-  // The thread that begins at this checkpoint writes the next one.
+  // A thread that starts from this checkpoint writes the next checkpoint.
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
   await other.counter('a');
@@ -277,7 +278,7 @@ rules('a large record that has aborted needs no parts', async () => {
   await agreeOn(11, all);
 });
 
-rules('a view past the mark learns from the record ahead what has aborted', async () => {
+rules('a view past the mark learns the aborted commits from the record ahead', async () => {
   const { tango, writer } = await world();
   const onlyB = await (await logs.attach(tango)).counter('b');
   const before = writer.write(updateOf(A, 1, 'x'));
@@ -291,7 +292,7 @@ rules('a view past the mark learns from the record ahead what has aborted', asyn
   assert.is(onlyB.value, 1);
 });
 
-rules('the limit of a checkpoint holds on behind the mark of the next one', async () => {
+rules('the limit of a checkpoint still applies after the next mark', async () => {
   const all = await world();
   const { tango, keeper, writer, eager } = all;
   const before = tango.log.tailSync();
@@ -312,7 +313,7 @@ rules('the limit of a checkpoint holds on behind the mark of the next one', asyn
   assert.is(await inFeed(tango, second), 10);
 });
 
-rules('the limit of a checkpoint that was trimmed is told by the next one', async () => {
+rules('the next checkpoint carries the limit of a trimmed checkpoint', async () => {
   const { tango, keeper, writer, eager } = await world();
   const before = tango.log.tailSync();
   writer.write(updateOf(A, 1, 'x'));
@@ -329,12 +330,12 @@ rules('the limit of a checkpoint that was trimmed is told by the next one', asyn
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, second - 1));
   assert.not(isTrimmed(tango, second));
-  // The second checkpoint is the oldest one, and the first one's record is gone.
+  // The first checkpoint's record is trimmed, so the second checkpoint is now the oldest.
   assert.is(await inHistory(tango, at + 1), 0);
 });
 
 rules(
-  'the limit of a checkpoint that was trimmed is in force where the next one tells nothing',
+  'the limit of a trimmed checkpoint applies to commits that the next checkpoint does not list',
   async () => {
     const { tango, keeper, writer, eager } = await world();
     const before = tango.log.tailSync();
@@ -348,7 +349,8 @@ rules(
     });
     const second = await keeper.checkpoint();
     assert.is(eager(), 0);
-    // Its limit is above the commit, of which it says nothing, and which stays nevertheless.
+    // This checkpoint's limit is above the commit, so it does not list the commit. The hold retains the
+    // commit anyway.
     const third = await keeper.checkpoint();
     writer.hold(second);
     await keeper.forget(third);
@@ -358,7 +360,7 @@ rules(
   },
 );
 
-rules('commits in the history are judged by the checkpoints of their time', async () => {
+rules('historical commits are decided by the checkpoints of their time', async () => {
   const { tango, keeper, writer } = await world();
   const before = writer.write(updateOf(A, 1, 'x'));
   const committed = writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
@@ -373,7 +375,7 @@ rules('commits in the history are judged by the checkpoints of their time', asyn
   assert.is(await inFeed(reader, before), 1);
 });
 
-/** Another thread writes a checkpoint of all that there is, and trims what it replaces. */
+/** Simulates another thread that checkpoints everything and trims what the checkpoint replaces. */
 function overtake({ tango, writer }: World, b: number): void {
   const covered = tango.log.tailSync();
   const index = { covered, limit: covered, limitBefore: 0, aborted: [] };
@@ -385,7 +387,7 @@ function overtake({ tango, writer }: World, b: number): void {
   writer.release();
 }
 
-rules('a checkpoint that is overtaken before its mark is played is taken once more', async () => {
+rules('a checkpoint that is overtaken before its mark is played is retried', async () => {
   const all = await world();
   const { keeper, writer } = all;
   writer.write(updateOf(A, 1), updateOf(B, 1));
@@ -394,13 +396,13 @@ rules('a checkpoint that is overtaken before its mark is played is taken once mo
   await agreeOn(1, all);
 });
 
-rules('a checkpoint that is overtaken while it reads is taken once more', async () => {
+rules('a checkpoint that is overtaken while it reads is retried', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   writer.hold(tango.log.tailSync());
   writer.write(updateOf(A, 1), updateOf(B, 1));
   const afterMark = (): void => {
-    // What the other one covers and this one does not: its states cannot be used.
+    // Only the other checkpoint covers this change, so its states cannot be reused.
     writer.write(updateOf(B, 1));
     overtake(all, 2);
   };
@@ -410,7 +412,7 @@ rules('a checkpoint that is overtaken while it reads is taken once more', async 
 });
 
 rules(
-  'what a checkpoint tells of commits is from the limit in force on, not from that of its parts',
+  'a checkpoint lists commit outcomes from the limit in force, even if retained parts are lower',
   async () => {
     const { tango, keeper, writer, eager } = await world();
     const before = tango.log.tailSync();
@@ -421,7 +423,7 @@ rules(
     keeper.aroundMark({
       after: () => {
         parts = writer.writeParts(large);
-        // Takes effect: the limit is not in force yet.
+        // This commit takes effect, because the limit does not apply yet.
         early = writer.write(commitOf(before, readOf(A, 'y'), updateOf(A, 1, 'x')));
       },
     });
@@ -430,7 +432,7 @@ rules(
     keeper.aroundMark({ after: () => writer.writeNaming(large, parts) });
     writer.hold(await keeper.checkpoint());
     forgetVerdicts(tango);
-    // For the parts of the large record its limit is below the first checkpoint.
+    // The large record's parts lower this checkpoint's limit to below the first checkpoint.
     await keeper.checkpoint();
     assert.is(eager(), 0);
     assert.is(await inHistory(tango, at + 1), 0);
@@ -461,7 +463,7 @@ class Journal extends TangoObject<string> {
   }
 }
 
-rules('a view that has the beginning goes on from a history that begins there', async () => {
+rules('a partly played view is reset before it restores a complete recorded history', async () => {
   const { tango, keeper } = await world();
   const other = await logs.attach(tango);
   const journal = await tango.object(Journal, 'j');
@@ -469,7 +471,7 @@ rules('a view that has the beginning goes on from a history that begins there', 
   await journal.add('a');
   assert.is(lagging.text, 'a');
   await journal.add('b');
-  // Of a class that the keeper does not know.
+  // The keeper does not know the object's class.
   await keeper.forget(await keeper.checkpoint());
   await journal.add('c');
   assert.is(lagging.text, 'a b c');
@@ -477,7 +479,7 @@ rules('a view that has the beginning goes on from a history that begins there', 
   assert.is(lagging.text, 'a b c');
 });
 
-rules('a view finds a checkpoint, wherever the next one and its trim overtake it', async () => {
+rules('a view finds a checkpoint wherever the next checkpoint and its trim overtake it', async () => {
   const { tango, keeper, writer } = await world();
   const counter = await keeper.counter('a');
   let [sum, limitBefore, loadsLeft] = [0, 0, 0];

@@ -1,6 +1,6 @@
 /**
- * Checkpoints, forgetting, compaction, and changes that do not fit an entry (protocol.md#checkpoint,
- * #large-changes).
+ * Tests checkpoints, `forget()`, compaction, and changes that do not fit in one entry
+ * (protocol.md#checkpoint, #large-changes).
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -20,7 +20,7 @@ const logs = new OpenedLogs({ logBytes: 1024 * KIB, compaction: false });
 
 checkpoints.after.each(() => logs.close());
 
-/** A checkpoint of everything, and everything below it trimmed. */
+/** Writes a checkpoint and trims everything below it. */
 async function compact(tango: Tango): Promise<number> {
   const covered = await tango.checkpoint();
   await tango.forget(covered);
@@ -33,7 +33,7 @@ function checkTrimmed(tango: Tango, position: number): void {
 }
 
 for (const link of ['mailbox', 'direct'] as const) {
-  checkpoints(`a view that begins after a trim is what the others are, ${link}`, async () => {
+  checkpoints(`a view opened after a trim equals the other views, ${link}`, async () => {
     const tango = await logs.open({ link });
     const map = await tango.map<unknown, unknown>('m');
     const counter = await tango.counter('c');
@@ -58,7 +58,7 @@ for (const link of ['mailbox', 'direct'] as const) {
   });
 }
 
-checkpoints('a view that a trim has passed goes on from the checkpoint', async () => {
+checkpoints('a view that a trim has passed resumes from the checkpoint', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const other = await logs.attach(tango);
@@ -78,13 +78,13 @@ checkpoints('a view that a trim has passed goes on from the checkpoint', async (
   );
   lagging.updateSync('a', (value) => (value as number) + 1);
   assert.is(map.get('a'), 3);
-  // Objects that are younger than the checkpoint, in a thread that plays over it.
+  // An object created after the checkpoint, in a thread that has jumped to the checkpoint.
   const young = await tango.counter('young');
   young.addSync(4);
   assert.is((await other.counter('young')).value, 4);
 });
 
-checkpoints('nothing is trimmed without a checkpoint, or above it', async () => {
+checkpoints('trims nothing without a checkpoint, and nothing above the checkpoint', async () => {
   const tango = await logs.open();
   const map = await tango.map('m');
   for (let i = 0; i < 20; i++) map.setSync(i, i);
@@ -102,7 +102,7 @@ checkpoints('nothing is trimmed without a checkpoint, or above it', async () => 
   assert.is(tango.log.readSync(covered).kind, 'data');
 });
 
-checkpoints('a transaction that runs keeps what decides it, and commits or aborts', async () => {
+checkpoints('a transaction is decided correctly during a concurrent checkpoint and trim', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const other = await logs.attach(tango);
@@ -112,7 +112,7 @@ checkpoints('a transaction that runs keeps what decides it, and commits or abort
   let runs = 0;
   const begun = other.transact(() => {
     const x = same.get('x') as number;
-    // Between the snapshot and the commit: changed, and all of it behind a checkpoint.
+    // Change the key between the snapshot and the commit. A checkpoint then covers both.
     if (++runs === 1) map.setSync('x', x + 10);
     same.setSync('x', x + 1);
   });
@@ -147,7 +147,7 @@ class Journal extends TangoObject<string> {
 }
 
 checkpoints(
-  'objects whose class is not known to the writer of the checkpoint are kept',
+  'a checkpoint preserves objects whose class is not known to its writer',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
@@ -156,7 +156,7 @@ checkpoints(
     await journal.write1('b');
     await compact(tango);
     await journal.write1('c');
-    // Once more: what was copied is copied on, with what has come since.
+    // The second checkpoint carries the copied changes forward and adds the newer changes.
     await compact(tango);
     await journal.write1('d');
     const third = await logs.attach(tango);
@@ -176,7 +176,7 @@ class Silent extends Journal {
 }
 
 checkpoints(
-  'an object that cannot give its state is in a checkpoint with its changes',
+  'an object whose checkpoint() throws is checkpointed as its list of changes',
   async () => {
     const tango = await logs.open();
     const silent = await tango.object(Silent, 's');
@@ -190,7 +190,7 @@ checkpoints(
   },
 );
 
-checkpoints('a view that has failed spoils no checkpoint', async () => {
+checkpoints('a failed view does not corrupt a checkpoint', async () => {
   const tango = await logs.open();
   const journal = await tango.object(Journal, 'j');
   await journal.write1('a');
@@ -230,7 +230,7 @@ class Dice extends TangoObject<null> {
 }
 
 checkpoints(
-  'an apply() that differs between threads is told, with object and position',
+  'an apply() that differs between threads is reported with the object and position',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
@@ -252,7 +252,7 @@ checkpoints(
   },
 );
 
-checkpoints('changes that do not fit an entry are split, and take effect at once', async () => {
+checkpoints('changes that do not fit in an entry are split and applied atomically', async () => {
   const tango = await logs.open({ entryBytesMax: 1024, logBytes: 8 * 1024 * KIB });
   const map = await tango.map<string, string>('m');
   const other = await logs.attach(tango);
@@ -265,7 +265,7 @@ checkpoints('changes that do not fit an entry are split, and take effect at once
   });
   assert.is(same.get('k19'), `${long}19`);
   assert.is(same.size, 22);
-  // Its own conflict is found, its parts or not.
+  // A conflict is detected for a split commit too.
   let runs = 0;
   tango.transactSync(() => {
     const value = map.get('one') as string;
@@ -274,14 +274,14 @@ checkpoints('changes that do not fit an entry are split, and take effect at once
   });
   assert.is(runs, 2);
   assert.is(same.get('copy'), `changed${long}`);
-  // Many keys read: as large as it gets.
+  // A very large read set.
   const keys = tango.transactSync(() => {
     const all = Array.from({ length: 2000 }, (_, i) => map.get(`absent ${i}`));
     map.setSync('read', 'them');
     return all.length;
   });
   assert.is(keys, 2000);
-  // And states.
+  // Checkpoint states are split as well.
   await compact(tango);
   const third = await logs.attach(tango);
   assert.equal([...(await third.map('m'))], [...map]);
@@ -291,13 +291,13 @@ function rotate(map: TangoMap<number, string>, key: number): void {
   map.setSync(key, `${map.get(key)}`.slice(-50) + 'w'.repeat(200));
 }
 
-inLongRun(checkpoints)('a store of bounded state runs for ever in a bounded log', async () => {
+inLongRun(checkpoints)('a store with bounded state runs indefinitely in a bounded log', async () => {
   const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
   const other = await logs.attach(tango);
   const map = await tango.map<number, string>('m');
   const same = await other.map<number, string>('m');
   const value = 'v'.repeat(200);
-  // A few times what fits, or ten times.
+  // Write a few times the log's capacity, or ten times in a long run.
   for (let i = 0; i < (IS_LONG ? 12_000 : 5000); i++) {
     if (i % 3 === 0) void map.set(i % 50, value + i);
     else if (i % 3 === 1) await other.transact(() => rotate(same, i % 50));
@@ -311,7 +311,7 @@ inLongRun(checkpoints)('a store of bounded state runs for ever in a bounded log'
 });
 
 checkpoints(
-  'a log that is full of state says so, and goes on once there is less of it',
+  'a log that is full of state rejects changes with ERR_LOG_FULL',
   async () => {
     const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
     const map = await tango.map<number, string>('m');
@@ -330,7 +330,7 @@ async function late(map: TangoMap<string, number>): Promise<void> {
 }
 
 checkpoints(
-  'objects that are made while a checkpoint is written are in it, or above it',
+  'objects created during a checkpoint are either in it or after it',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);

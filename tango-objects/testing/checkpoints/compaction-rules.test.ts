@@ -1,4 +1,6 @@
-/** The limit on data and the trim rule, one rule in each case. commit-mutants.ts breaks them. */
+/**
+ * Tests the data limit and the trim rule, one rule per test. The matching mutants are in commit-mutants.ts.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Tango } from '../../tango.ts';
@@ -13,7 +15,7 @@ const logs = new OpenedLogs({ logBytes: LOG_BYTES, entryBytesMax: 4096, link: 'd
 
 rules.after.each(() => logs.close());
 
-/** Adds values to a map until one is refused. */
+/** Adds values to a map until a value is rejected. */
 async function filledMap() {
   const map = await (await logs.open()).map<number, Uint8Array>('m');
   for (let key = 0; key < LOG_BYTES / VALUE_BYTES; key++) {
@@ -57,7 +59,7 @@ rules('a trim leaves historyBytes of changes', async () => {
   assert.not(isTrimmed(tango, recent));
 });
 
-rules('the history gives way to the limit', async () => {
+rules('the size limit takes precedence over historyBytes', async () => {
   const tango = await logs.open({ historyBytes: Infinity });
   const start = await overwrite(tango, LOG_BYTES / 4);
   assert.not(isTrimmed(tango, start));

@@ -1,6 +1,6 @@
 /**
- * What a thread does with what others write: nothing if it does not have the object open, and otherwise in
- * the background, so that no read, and no thread that joins, has to play much.
+ * Tests how a thread follows other threads' writes. It skips objects that it has not opened and plays the
+ * rest in the background, so that neither a read nor a newly attached thread has much to play.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -18,7 +18,7 @@ import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 const MIB = 2 ** 20;
 const ENTRIES = 500;
 const MANY = 20_000;
-/** What a thread that joins has to play at most. */
+/** The maximum number of entries that a newly attached thread may have to play. */
 const PLAYED_MAX = 8192;
 const ROUNDS_MAX = 20;
 
@@ -27,7 +27,7 @@ const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
 
 following.after.each(() => logs.close());
 
-/** How often an entry of the log is looked at while `body` runs. */
+/** Resolves to the number of entry lookups while `body` runs. */
 async function looks(body: () => unknown): Promise<number> {
   const { find } = EntryReader.prototype;
   let count = 0;
@@ -43,7 +43,7 @@ async function looks(body: () => unknown): Promise<number> {
   return count;
 }
 
-/** How often a thread gives states to another one while `body` runs. */
+/** Resolves to the number of times that a thread offers states to another thread while `body` runs. */
 async function statesGiven(body: () => unknown): Promise<number> {
   const { offer } = ViewTable.prototype;
   let given = 0;
@@ -59,7 +59,7 @@ async function statesGiven(body: () => unknown): Promise<number> {
   return given;
 }
 
-/** How often a checkpoint is begun while `body` runs. */
+/** Resolves to the number of checkpoints started while `body` runs. */
 async function checkpointsOf(body: () => unknown): Promise<number> {
   const { tryTake } = ViewTable.prototype;
   let taken = 0;
@@ -81,7 +81,7 @@ async function two(): Promise<[Tango, Tango]> {
   return [one, await logs.attach(one)];
 }
 
-following('entries of objects that are not open here are not looked at', async () => {
+following('does not read the entries of objects that the thread has not opened', async () => {
   const [one, other] = await two();
   const [own, foreign] = [await one.map('own'), await other.map('foreign')];
   own.setSync('x', 0);
@@ -92,11 +92,11 @@ following('entries of objects that are not open here are not looked at', async (
     }
   });
   assert.is(own.get('x'), ENTRIES);
-  // Each thread looks at what creating the other's object has put into the directory.
+  // Each thread reads the directory entry that created the other thread's object.
   assert.ok(seen < 10, `entries that were looked at: ${seen}`);
 });
 
-following('a thread that only writes stays at the end of the log', async () => {
+following('a write-only thread stays at the tail of the log', async () => {
   const [one, other] = await two();
   const [map, same] = [await one.map('m'), await other.map('m')];
   for (let i = 0; i < ENTRIES; i++) {
@@ -108,7 +108,7 @@ following('a thread that only writes stays at the end of the log', async () => {
   assert.is(await looks(() => map.get('x')), 0);
 });
 
-following('a thread that does nothing is not left far behind', async () => {
+following('an idle thread does not fall far behind', async () => {
   let position = 0;
   const client = { tail: () => 2 ** 20 };
   const sync = async (): Promise<void> => {
@@ -129,13 +129,13 @@ following('a thread that does nothing is not left far behind', async () => {
 });
 
 inLongRun(following)(
-  'the writer of a checkpoint gets the states of what others write',
+  'the writer of a checkpoint receives the states of objects that other threads write',
   async () => {
     const [one, other] = await two();
     const [own, foreign] = [await one.map('own'), await other.map('foreign')];
     const count = 3 * MANY;
     const given = await statesGiven(async () => {
-      // Each key for a while, and not again: an old state would lack the later ones.
+      // Write each key for a while and never again, so that an outdated state would lack the later keys.
       for (let i = 0; i < count; i++) {
         await Promise.all([own.set(i >> 6, i), foreign.set(i >> 6, i)]);
         if (i % MANY === MANY - 1) await one.checkpoint();
@@ -152,14 +152,14 @@ inLongRun(following)(
   },
 );
 
-following('one thread gives a state, whichever has changed the object before', async () => {
+following('only one thread offers the state of an object that several threads have changed', async () => {
   const one = await logs.open();
   const others = await Promise.all([1, 2, 3].map(() => logs.attach(one)));
   const maps = await Promise.all(others.map((other) => other.map('m')));
   for (const map of maps) map.setSync('x', 0);
   for (let i = 0; i < MANY; i++) maps[0].setSync('x', i);
   await others[0].checkpoint();
-  // Two of them go on from there, and pass over what the first one has written.
+  // The other two threads jump to the checkpoint and skip the first thread's writes.
   for (const other of others) await other.sync();
   const given = await statesGiven(async () => {
     let isOver = false;
@@ -169,11 +169,11 @@ following('one thread gives a state, whichever has changed the object before', a
     while (!isOver) for (const other of others) await other.sync();
     await checkpoint;
   });
-  // None, if a busy machine has no time for that.
+  // On a busy machine, no thread may offer a state in time.
   assert.ok(given <= 1, `states given: ${given}`);
 });
 
-following('a thread that has closed the log writes no checkpoint for others', async () => {
+following('a closed client does not write a requested checkpoint', async () => {
   const [one, other] = await two();
   const map = await other.map('m');
   await other.close();
@@ -185,7 +185,7 @@ following('a thread that has closed the log writes no checkpoint for others', as
 });
 
 inLongRun(following)(
-  'after much that was written, a thread on disk leaves little to play',
+  'after many writes to an on-disk log, other threads have little to play',
   async () => {
     const one = await logs.openKept('later');
     const other = await logs.attach(one);
@@ -200,14 +200,14 @@ inLongRun(following)(
   },
 );
 
-following('threads that join while another one writes share a checkpoint', async () => {
+following('threads that attach while another thread writes share a checkpoint', async () => {
   const one = await logs.open({ logBytes: 64 * MIB });
   const map = await one.map('m');
   let written = 0;
-  // Each key once: a change that is missing stays missing.
+  // Write each key once, so that a later write cannot mask a lost change.
   const write = (): Promise<unknown> => map.set(written, written++);
   let isShared = false;
-  // On a busy machine an answer may take longer than a thread waits.
+  // Retry, because on a busy machine the reply may arrive after the threads have stopped waiting.
   for (let round = 1; !isShared; round++) {
     for (let i = 0; i < MANY; i++) map.setSync('x', i);
     const others = await Promise.all([1, 2, 3, 4].map(() => logs.attach(one)));
@@ -226,7 +226,7 @@ following('threads that join while another one writes share a checkpoint', async
   }
 });
 
-following('a thread that never rests shows what it does', async () => {
+following('a thread that is never idle still publishes its statistics', async () => {
   const [one, other] = await two();
   const [map, same] = [await one.map('m'), await other.map('m')];
   const isShown = (before: number): boolean => other.stats().all.appends > before + 2 * ENTRIES;
@@ -239,7 +239,7 @@ following('a thread that never rests shows what it does', async () => {
   assert.is(same.get('y'), MANY / 4 - 1);
 });
 
-/** Many times the longest rest between two looks. */
+/** Waits for many times the longest polling interval. */
 const sometime = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
 
 for (const where of ['in memory', 'on disk']) {
@@ -262,7 +262,7 @@ for (const where of ['in memory', 'on disk']) {
 }
 
 inLongRun(following)(
-  'a thread whose log was closed by its owner does not look any more',
+  'a thread stops polling after the owner closes the log',
   async () => {
     const [one, other] = await two();
     await other.map('m');
@@ -284,7 +284,7 @@ inLongRun(following)(
   },
 );
 
-following('a view that cannot follow is not tried over and over', async () => {
+following('a view that fails to catch up is not retried in a tight loop', async () => {
   let tries = 0;
   const sync = async (): Promise<void> => {
     tries++;

@@ -1,4 +1,7 @@
-/** States of many elements are encoded and restored while the thread, and the objects, go on. */
+/**
+ * Large states are encoded and restored incrementally, while the event loop runs and the objects keep
+ * changing.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
@@ -20,9 +23,9 @@ import { OpenedLogs } from '../support/opened-logs.ts';
 
 const ELEMENTS = IS_LONG ? 60_000 : 30_000;
 const PER_CHANGE = 1000;
-/** Turns of the event loop that others have at least, on the fastest of machines. */
+/** The minimum number of event-loop ticks during such an operation, even on the fastest machine. */
 const TURNS_MIN = 5;
-/** Makes a queue or a list of numbers something that takes a while. */
+/** Enlarges the elements of queues and lists, so that encoding them takes a while. */
 const PADDING = Array.from({ length: 20 }, (_, i) => i);
 
 const large = suite('large states');
@@ -31,9 +34,9 @@ const logs = new OpenedLogs({ link: 'direct', logBytes: 64 << 20, compaction: fa
 large.after.each(() => logs.close());
 
 interface Kind {
-  /** Elements [from, to), some of them to be changed and deleted. */
+  /** Adds the elements [from, to). `change` later modifies and deletes some of them. */
   add(tango: Tango, from: number, to: number): Promise<unknown>;
-  /** Once more and once more: what is made twice, or not at all, is seen. */
+  /** Makes a non-idempotent change, so that applying it twice or never is detected. */
   change(tango: Tango, i: number): Promise<unknown>;
   elements(tango: Tango): Promise<unknown[]>;
 }
@@ -190,7 +193,7 @@ async function fill(kind: Kind, tango: Tango): Promise<void> {
   }
 }
 
-/** How many turns of the event loop there were until `done`. */
+/** Resolves to the number of event-loop ticks until `done` settles. */
 async function turnsUntil(done: Promise<unknown>): Promise<number> {
   let turns = 0;
   let isDone = false;
@@ -205,7 +208,7 @@ async function turnsUntil(done: Promise<unknown>): Promise<number> {
 
 for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
   large(
-    `${name}: a checkpoint of one position, whatever is changed while it is written`,
+    `${name}: a checkpoint is consistent despite changes while it is written`,
     async () => {
       const tango = await logs.open();
       await fill(kind, tango);
@@ -229,7 +232,7 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
       const turnsOpened = await turnsUntil(opened);
       assert.ok(turnsOpened >= TURNS_MIN, `and while it is restored: ${turnsOpened}`);
       assert.equal(await opened, expected);
-      // The view of the thread that has written it is whole, and so is the next one.
+      // The writer's view is intact, and so is the next checkpoint.
       await kind.change(tango, 7);
       await tango.checkpoint();
       const later = await logs.attach(tango);
@@ -242,7 +245,7 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
 }
 
 inLongRun(large)(
-  'a view is brought up to date in turns as well, and waits for no reader',
+  'a view catches up incrementally, and a read can interrupt it',
   async () => {
     const tango = await logs.open();
     await fill(KINDS.map, tango);
@@ -258,20 +261,20 @@ inLongRun(large)(
       await tango.sync();
     };
     await setMany();
-    // Few entries, and long ones.
+    // A few large entries.
     const turnsToTail = await turnsUntil(late.sync());
     assert.ok(turnsToTail >= TURNS_MIN, `nor does it stand still for those: ${turnsToTail}`);
     await setMany();
     const synced = late.sync();
     await new Promise((resolve) => setImmediate(resolve));
-    // In the midst of that, and not of an entry.
+    // Read in the middle of the catch-up, which pauses only between entries.
     map.setSync('last', -1);
     assert.is(same.get('last'), -1);
     await synced;
   },
 );
 
-/** Its checkpoint() tells what it goes on with. */
+/** An object whose `checkpoint()` returns its live, mutable state. */
 class Journal extends TangoObject<string> {
   #lines: string[] = [];
 
@@ -287,7 +290,7 @@ class Journal extends TangoObject<string> {
     this.#lines.push(line);
   }
 
-  /** How many lines each time that all of it was told. */
+  /** The number of lines at each call of `checkpoint()`. */
   readonly told: number[] = [];
 
   protected checkpoint(): unknown {
@@ -301,7 +304,7 @@ class Journal extends TangoObject<string> {
 }
 
 inLongRun(large)(
-  'an object that tells its own lines, and objects that are created meanwhile',
+  'a checkpoint is consistent for an object that returns its live state, while objects are created',
   async () => {
     const tango = await logs.open();
     await fill(KINDS.map, tango);
@@ -325,7 +328,7 @@ inLongRun(large)(
   },
 );
 
-large('what a view was restored to is not told again before its next change', async () => {
+large('does not call checkpoint() on a restored view before its next change', async () => {
   const tango = await logs.open();
   const journal = await tango.object(Journal, 'j');
   await journal.add('one');
@@ -341,7 +344,7 @@ large('what a view was restored to is not told again before its next change', as
   );
 });
 
-large('a view that was restored goes back to its beginning where a history begins there', () => {
+large('a restored view is reset before it restores a complete recorded history', () => {
   const changes = [5, 7, 9].map((by): [Update, ApplyContext] => {
     const bytes = encodeValue(by, 'a change');
     const operation = { bytes, head: 0, start: 0, end: bytes.length, operation: undefined };
@@ -351,7 +354,7 @@ large('a view that was restored goes back to its beginning where a history begin
   const sum = () => detachedObject(Sum, 5, 'sum');
   const known = sum();
   for (const [update, at] of changes.slice(0, 2)) known.player.apply(update, at);
-  // Of a thread that did not know the class, nor the checkpoint of one that did.
+  // The state written by a thread that had neither the class nor an earlier checkpoint of the object.
   const unknown = new RecordedHistory();
   for (const [update, at] of changes) unknown.apply(update, at);
   const { object, player } = sum();
@@ -364,7 +367,7 @@ large('a view that was restored goes back to its beginning where a history begin
   assert.is(late.object.sum, 21);
 });
 
-large('a history that goes from one checkpoint to the next does not grow by itself', () => {
+large('a recorded history does not grow when it is copied between checkpoints', () => {
   const bytes = encodeValue(5, 'a change');
   const operation = { bytes, head: 0, start: 0, end: bytes.length, operation: undefined };
   const update = { kind: RecordKind.UPDATE, object: 5, keys: [], ...operation } as const;
@@ -405,7 +408,7 @@ class Sum extends TangoObject<number> {
   }
 }
 
-large('slices are what they were, in however many pieces they come', () => {
+large('slices are decoded correctly however the state is split into pieces', () => {
   const slices = [1, 'two', [], new Uint8Array(1000).fill(4), null, 'x'.repeat(300)];
   const many = Array.from({ length: 3000 }, (_, i) => ({ from: 3077 - i }));
   for (const [references, lowest] of [
@@ -419,7 +422,7 @@ large('slices are what they were, in however many pieces they come', () => {
     }
     assert.throws(() => readInPieces(state.subarray(0, -1), 7), /not intact/);
   }
-  // Each of so many pieces is not copied with all that came before.
+  // With this many pieces, recopying the earlier pieces for each new piece would take too long.
   const whole = [new Uint8Array(2 << 20).fill(1)];
   assert.equal(readInPieces(joinedPieces(encodeFrozen({ slices: whole }, 'a state')), 16), whole);
 });

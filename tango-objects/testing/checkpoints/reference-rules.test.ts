@@ -1,9 +1,10 @@
 /**
- * Views that keep places in the log (protocol.md#references), case by case: a value is read after whatever
- * came between, and no trim passes a place that some view keeps. CASE= runs those with it in their name.
+ * Tests views that refer to values in the log (protocol.md#references). A value must stay readable whatever
+ * happens during compaction, and no trim may pass a location that a view refers to. `CASE=` selects tests
+ * by name.
  *
  *   keeper: reads a value ──▶ appends it again ──▶ mark ──▶ states ──▶ record ──▶ trim
- *   between any two of them: a change, a deletion, another keeper, a view that lags, a death
+ *   between any two steps: a change, a deletion, another keeper, a lagging view, a thread death
  */
 
 import { suite } from 'uvu';
@@ -32,9 +33,9 @@ type TextMap = TangoLogMap<string, string>;
 
 interface World {
   readonly tango: Tango;
-  /** Of a client that plays all of it at once. */
+  /** The map on a client that plays every entry promptly. */
   readonly map: TextMap;
-  /** Takes the checkpoints, and hosts nothing. */
+  /** Writes the checkpoints and hosts no objects. */
   readonly keeper: ScriptedTango;
   readonly writer: ScriptedTango;
 }
@@ -52,7 +53,7 @@ function setOf(key: string, value: string): Update {
   return updateOf(M, [SET, key, value], key);
 }
 
-/** As the thread that compacts appends it, for a value that is alone in its entry. */
+/** Returns the relocation record that compaction appends for a value that is alone in its entry. */
 function relocationOf(key: string, value: string, position: number): Update {
   return encodedUpdate(M, RELOCATION_KEYS, [RELOCATE, key, value, position, 0, 0], () => 1);
 }
@@ -61,7 +62,7 @@ function isTrimmed(tango: Tango, position: number): boolean {
   return tango.log.readSync(position).kind === 'trimmed';
 }
 
-/** Every thread finds these values: if it has played all of it, begins now, or never hosted the map. */
+/** Asserts that a live view, a new view and a historical view all contain these values. */
 async function agreeOn(expected: Record<string, string>, { tango, map }: World): Promise<void> {
   const late = await (await logs.attach(tango)).map<string, string>('m', { values: 'log' });
   const past = await (await tango.at(tango.log.tailSync())).map('m', { values: 'log' });
@@ -69,7 +70,7 @@ async function agreeOn(expected: Record<string, string>, { tango, map }: World):
   for (const key of Object.keys(expected)) assert.is(late.versionOf(key), map.versionOf(key));
 }
 
-rules('what one turn and one transaction have set is read by its place', async () => {
+rules('values set in one tick and in one transaction are each read from their own location', async () => {
   const all = await world();
   const { tango, map, keeper } = all;
   const other = await tango.map<string, string>('other', { values: 'log' });
@@ -100,7 +101,7 @@ rules('what one turn and one transaction have set is read by its place', async (
   assert.equal([...other], [['b', 'not here']]);
 });
 
-rules('a value in parts is read, and its parts are kept with it', async () => {
+rules('a value in parts is readable, and its parts are retained', async () => {
   const all = await world();
   const { tango, map, keeper, writer } = all;
   const large = 'x'.repeat(20_000);
@@ -108,7 +109,7 @@ rules('a value in parts is read, and its parts are kept with it', async () => {
   const parts = writer.writeParts(set);
   keeper.aroundMark({ before: () => writer.writeNaming(set, parts) });
   await keeper.forget(await keeper.checkpoint());
-  // It came when all was moved, and its parts are far below.
+  // The record arrived after the relocation pass, and its parts are far below it.
   assert.not(isTrimmed(tango, parts[0]));
   assert.is(map.get('large'), large);
   await agreeOn({ large }, all);
@@ -117,7 +118,7 @@ rules('a value in parts is read, and its parts are kept with it', async () => {
   await agreeOn({ large }, all);
 });
 
-rules('a value that is set while it is moved is the one that was set', async () => {
+rules('a value that is set while it is moved keeps the new value', async () => {
   const all = await world();
   const { tango, map, keeper, writer } = all;
   map.setSync('a', 'old');
@@ -130,7 +131,7 @@ rules('a value that is set while it is moved is the one that was set', async () 
   });
   await keeper.forget(await keeper.checkpoint());
   assert.is(map.versionOf('a'), at);
-  // No thread has moved it.
+  // The new value has not been relocated.
   assert.not(isTrimmed(tango, at));
   assert.ok(isTrimmed(tango, at - 1));
   await agreeOn({ a: 'new', b: 'b' }, all);
@@ -150,7 +151,7 @@ rules('a value that is deleted while it is moved stays deleted', async () => {
   await agreeOn({ b: 'B' }, all);
 });
 
-rules('a value that is set anew after its deletion is not the one that is moved', async () => {
+rules('a relocation does not overwrite a key that was deleted and set again', async () => {
   const all = await world();
   const { map, keeper, writer } = all;
   map.setSync('a', 'old');
@@ -161,7 +162,7 @@ rules('a value that is set anew after its deletion is not the one that is moved'
   await agreeOn({ a: 'new' }, all);
 });
 
-rules('of two that move a value the first one has moved it', async () => {
+rules('only the first of two relocations of a value takes effect', async () => {
   const all = await world();
   const { tango, map, keeper, writer } = all;
   const at = writer.write(setOf('a', 'A'));
@@ -178,7 +179,7 @@ rules('of two that move a value the first one has moved it', async () => {
   await agreeOn({ a: 'A' }, all);
 });
 
-rules('a thread that moves values and dies before the mark has changed nothing', async () => {
+rules('a thread that relocates values and dies before the mark changes nothing', async () => {
   const all = await world();
   const { tango, map, keeper, writer } = all;
   const at = writer.write(setOf('a', 'A'));
@@ -190,7 +191,7 @@ rules('a thread that moves values and dies before the mark has changed nothing',
   await agreeOn({ a: 'B' }, all);
 });
 
-rules('a value that is moved in parts, some below a limit, stays where it is', async () => {
+rules('a split relocation with parts below a limit has no effect', async () => {
   const all = await world();
   const { tango, keeper, writer } = all;
   let at = 0;
@@ -209,7 +210,7 @@ rules('a value that is moved in parts, some below a limit, stays where it is', a
   await agreeOn({ a: 'A' }, all);
 });
 
-rules('what is set between the move and the mark is not trimmed, not even by hand', async () => {
+rules('a value set between the move and the mark is not trimmed, even by forget()', async () => {
   const all = await world();
   const { tango, map, keeper, writer } = all;
   map.setSync('a', 'A');
@@ -229,7 +230,7 @@ rules('what is set between the move and the mark is not trimmed, not even by han
   await agreeOn({ b: 'B' }, all);
 });
 
-rules('a view that lags finds what was moved and trimmed meanwhile', async () => {
+rules('a lagging view finds values that were relocated and trimmed', async () => {
   const { tango, map, keeper } = await world();
   const other = await logs.attach(tango);
   const lagging = await other.map<string, string>('m', { values: 'log' });
@@ -240,14 +241,14 @@ rules('a view that lags finds what was moved and trimmed meanwhile', async () =>
   map.setSync('c', 'new');
   await keeper.forget(await keeper.checkpoint());
   assert.ok(isTrimmed(tango, before));
-  // As it was when the iteration began; what is no more is not made up.
+  // The iterator returns values as of its start, and throws for an overwritten value that was trimmed.
   assert.equal(entries.next().value, ['b', 'b']);
   assert.is(await codeOf(() => entries.next()), 'ERR_TRIMMED');
   assert.equal(Object.fromEntries(lagging), { a: 'a', b: 'b', c: 'new' });
 });
 
 for (const run of ['transact', 'transactSync'] as const) {
-  rules(`a body whose snapshot has lost a value begins again, ${run}`, async () => {
+  rules(`a transaction restarts if a value in its snapshot is trimmed, ${run}`, async () => {
     const { tango, map, keeper, writer } = await world();
     const at = writer.write(setOf('a', 'A'));
     map.setSync('b', 'B');
@@ -257,7 +258,7 @@ for (const run of ['transact', 'transactSync'] as const) {
       () => {
         const b = map.get('b');
         if (++runs === 1) {
-          // What others have moved the view cannot know: it stands still.
+          // The view does not advance during the transaction, so it cannot see this relocation.
           keeper.write(relocationOf('a', 'A', at));
           keeper.trim(at + 1);
         }
@@ -273,7 +274,7 @@ for (const run of ['transact', 'transactSync'] as const) {
   });
 }
 
-rules('a body that has lost a value holds what it may read, the second time', async () => {
+rules('a transaction that lost a value to a trim holds what it may read on the retry', async () => {
   const { tango, map, keeper, writer } = await world();
   const at = writer.write(setOf('a', 'A'));
   const second = writer.write(setOf('b', 'B'));
@@ -293,7 +294,7 @@ rules('a body that has lost a value holds what it may read, the second time', as
   assert.is(keeper.lowestHold, Number.POSITIVE_INFINITY);
 });
 
-rules('a trim by hand of what a view needs is told, and nothing else is lost', async () => {
+rules('a manual trim of a referenced value causes ERR_TRIMMED for that value only', async () => {
   const { map, keeper, writer } = await world();
   const at = writer.write(setOf('a', 'A'));
   writer.write(setOf('b', 'B'));
@@ -306,7 +307,7 @@ rules('a trim by hand of what a view needs is told, and nothing else is lost', a
   assert.is(map.get('a'), 'new');
 });
 
-rules('a move conflicts with nothing, and no feed tells it', async () => {
+rules('a move conflicts with nothing and does not appear in feeds', async () => {
   const { tango, map, writer } = await world();
   const at = writer.write(setOf('a', 'A'));
   let runs = 0;
@@ -326,7 +327,7 @@ rules('a move conflicts with nothing, and no feed tells it', async () => {
   assert.equal(told, [{ set: 'b', value: '1A' }]);
 });
 
-rules('history reads what is there still, and says what is not', async () => {
+rules('a historical view reads retained values and throws for trimmed values', async () => {
   const { tango, map, keeper } = await world();
   map.setSync('a', 'old');
   const before = tango.log.tailSync();
@@ -348,7 +349,7 @@ rules('history reads what is there still, and says what is not', async () => {
   assert.is(later.get('a'), 'new');
 });
 
-/** Of an application: the lines of a text, kept as places. */
+/** An application class that stores lines of text as references into the log. */
 class Lines extends TangoObject<readonly [line: string, was?: number]> {
   #places: ApplyContext[] = [];
 
@@ -390,7 +391,7 @@ class Lines extends TangoObject<readonly [line: string, was?: number]> {
   }
 }
 
-rules('a thread that does not know the class trims nothing that it may refer to', async () => {
+rules('a thread that does not know the class trims nothing that the object may refer to', async () => {
   const { tango, keeper } = await world();
   const lines = await tango.object(Lines, 'l');
   const before = tango.log.tailSync();
@@ -399,12 +400,12 @@ rules('a thread that does not know the class trims nothing that it may refer to'
   assert.not(isTrimmed(tango, before));
   assert.ok(isTrimmed(tango, before - 1));
   await lines.add('b');
-  // The state before, and what came since.
+  // This checkpoint contains the previous state and the changes since then.
   await keeper.forget(await keeper.checkpoint());
   assert.not(isTrimmed(tango, before));
   const late = await (await logs.attach(tango)).object(Lines, 'l');
   assert.equal([lines.text, late.text], ['a b', 'a b']);
-  // Who knows it moves the lines along, and tells the others where they are.
+  // A thread that knows the class relocates the lines, and its checkpoint records their new locations.
   const covered = await tango.checkpoint();
   await tango.forget(covered);
   assert.ok(isTrimmed(tango, before + 1));

@@ -1,5 +1,6 @@
 /**
- * The limit is a policy: it refuses growth, and nothing else. Without it, only memory or disk limit the log.
+ * The size limit is a policy that rejects only growth. Without it, only memory or disk space limits the
+ * log.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +32,7 @@ sizeLimit.after.each(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Calls `add` until the limit refuses it. */
+/** Calls `add` until it fails with ERR_LOG_FULL. */
 async function fill(
   add: (i: number) => Promise<unknown>,
 ): Promise<{ count: number; error: TangoError }> {
@@ -51,7 +52,7 @@ async function nextMilliseconds(): Promise<void> {
   await until('the entries are due', () => Date.now() > due);
 }
 
-/** How often the data is measured while `body` runs. */
+/** Resolves to the number of times that the data size is measured while `body` runs. */
 async function measurementsIn(body: () => Promise<void>): Promise<number> {
   const { measure } = Checkpointer.prototype;
   let count = 0;
@@ -68,7 +69,7 @@ async function measurementsIn(body: () => Promise<void>): Promise<number> {
 }
 
 sizeLimit(
-  'the refusal names the option, its numbers add up, and repeating it measures nothing',
+  'the error names the option and has consistent sizes, and repeated rejections do not remeasure',
   async () => {
     const tango = await logs.open(SMALL);
     const map = await tango.map('m');
@@ -91,7 +92,7 @@ sizeLimit(
 );
 
 sizeLimit(
-  'at the limit, values are replaced, and each deletion makes space for one more',
+  'at the limit, values can be replaced, and each deletion frees space for another value',
   async () => {
     const tango = await logs.open(SMALL);
     const map = await tango.map('m');
@@ -106,7 +107,7 @@ sizeLimit(
   },
 );
 
-sizeLimit('a deletion goes through in the same turn as additions that are refused', async () => {
+sizeLimit('a deletion succeeds in the same tick as rejected additions', async () => {
   const map = await (await logs.open(SMALL)).map('m');
   await fill((i) => map.set(i, VALUE));
   const changes = [map.set(-1, VALUE.repeat(3)), map.delete(0), map.set(-2, VALUE.repeat(2))];
@@ -117,7 +118,7 @@ sizeLimit('a deletion goes through in the same turn as additions that are refuse
   );
 });
 
-sizeLimit('clearing or dropping an object frees its space at once', async () => {
+sizeLimit('clearing or dropping an object frees its space immediately', async () => {
   const tango = await logs.open(SMALL);
   const [map, queue] = [await tango.map('m'), await tango.queue('q')];
   const { count } = await fill((i) => map.set(i, VALUE));
@@ -127,7 +128,7 @@ sizeLimit('clearing or dropping an object frees its space at once', async () => 
   assert.ok((await fill((i) => map.set(i, VALUE))).count >= count - 3);
 });
 
-sizeLimit('a backlog of jobs that fills the log is worked off', async () => {
+sizeLimit('a job backlog that fills the log can be processed', async () => {
   const jobs = await (await logs.open(SMALL)).jobs('mail');
   const { count } = await fill(() => jobs.add(VALUE));
   const stop = new AbortController();
@@ -139,7 +140,7 @@ sizeLimit('a backlog of jobs that fills the log is worked off', async () => {
   await jobs.add(VALUE);
 });
 
-sizeLimit('entries that are due do not count, even in a map that no thread has open', async () => {
+sizeLimit('expired entries do not count, even in a map that no thread has open', async () => {
   const tango = await logs.open(SMALL);
   const map = await tango.map('m');
   for (let batch = 0; batch < 8; batch++) {
@@ -156,7 +157,7 @@ sizeLimit('entries that are due do not count, even in a map that no thread has o
   assert.ok((await fill((i) => map.set(i, VALUE))).count > 105);
 });
 
-sizeLimit('another thread takes over from a blocked writer of a checkpoint', async () => {
+sizeLimit('another thread takes over from a blocked checkpoint writer', async () => {
   const tango = await logs.open(SMALL);
   const map = await tango.map('m');
   const { views, threads, sizes } = new LogMemory((await logs.attach(tango)).handle.buffers);
@@ -167,7 +168,7 @@ sizeLimit('another thread takes over from a blocked writer of a checkpoint', asy
   assert.ok(tango.stats().thread.checkpoints > 0);
 });
 
-sizeLimit('a store remembers a limit that was given, until Infinity removes it', async () => {
+sizeLimit('a store remembers its limit until Infinity removes it', async () => {
   const limited = await logs.openWithThreads({ ...SMALL, directory, durability: 'later' });
   const map = await limited.map('m');
   const { count } = await fill((i) => map.set(i, VALUE));
@@ -185,7 +186,7 @@ sizeLimit('a store remembers a limit that was given, until Infinity removes it',
 });
 
 inLongRun(sizeLimit)(
-  'without a limit, a log takes more than the former default of 256 MiB',
+  'without a limit, a log can exceed 256 MiB',
   async () => {
     const payload = new Uint8Array(60_000);
     for (const options of [{}, { directory, durability: 'later' }] as const) {
@@ -208,7 +209,7 @@ inLongRun(sizeLimit)(
   },
 );
 
-sizeLimit('credits each of several shifts in one entry with its own element', async () => {
+sizeLimit('credits each shift in a batch with the size of its own element', async () => {
   const tango = await logs.open(SMALL);
   const queue = await tango.queue<string>('queue');
   for (const length of [3000, 100, 500, 1000]) await queue.push('x'.repeat(length));

@@ -1,4 +1,7 @@
-/** The size and expiry hooks of Player: estimates are compared with the real change of the encoded state. */
+/**
+ * Tests the size and expiry hooks of `Player` by comparing estimates with the actual change in encoded
+ * size.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
@@ -61,7 +64,10 @@ class View {
     assert.is(this.player.failure(), undefined);
   }
 
-  /** Applies the operation. `outsideState`: the expected growth that the encoded state does not show. */
+  /**
+   * Applies the operation and asserts that the estimate is within 10 %. `outsideState` is expected growth
+   * outside the encoded state.
+   */
   near(operation: unknown, outsideState = 0): void {
     const { estimate, real } = this.#measure(operation);
     const expected = real + outsideState;
@@ -97,7 +103,7 @@ function weighted(operation: unknown): number {
 for (const type of [TangoMap, TangoSortedMap, TangoLogMap]) {
   const inLog = (value: unknown) => (type === TangoLogMap ? weighted([map.SET, 'k', value]) : 0);
 
-  test(`${type.typeName}: growth and count`, () => {
+  test(`${type.typeName}: estimates growth and counts entries`, () => {
     const view = new View(type, [map.SET, 'a', user(1)]);
     view.near([map.SET, 'b', user(2)], inLog(user(2)));
     view.near([map.SET_UNTIL, 'c', text(20), NOW], inLog(text(20)));
@@ -117,7 +123,7 @@ for (const type of [TangoMap, TangoSortedMap, TangoLogMap]) {
     assert.is(view.player.count(), 0);
   });
 
-  test(`${type.typeName}: deadlines in a detached view`, () => {
+  test(`${type.typeName}: a detached view reports its deadlines`, () => {
     const view = new View(type, [map.SET, 'forever', 0]);
     const { player } = view;
     assert.is(player.nextDeadline(), Infinity);
@@ -151,7 +157,7 @@ test('a log map reads the old value from a real log', async () => {
   }
 });
 
-test('property names that are data count', () => {
+test('counts property names that are used as data', () => {
   const dictionary = Object.fromEntries(Array.from({ length: 200 }, (_, i) => [text(30) + i, 1]));
   new View(TangoMap).near([map.SET, 'k', dictionary]);
 });
@@ -190,7 +196,7 @@ test('list', () => {
   view.exactly(FREES_UNKNOWN, [CLEAR]);
 });
 
-test('register, counter and locks', () => {
+test('estimates growth for registers, counters and locks', () => {
   const register = new View(TangoRegister);
   register.near([user(1)]);
   register.exactly(0, [user(2)], [text(500), 'not the value']);
@@ -277,7 +283,7 @@ test('jobs', () => {
   );
 });
 
-test('directory, and the update that drops an object', () => {
+test('estimates growth for the directory and for dropping an object', () => {
   const view = new View(Directory, { name: 'first', type: 'map' });
   view.near({ name: text(300), type: 'queue' }, OBJECT_BYTES);
   view.exactly(0, { name: 'first', type: 'map' });
@@ -287,7 +293,7 @@ test('directory, and the update that drops an object', () => {
   assert.is(new View(TangoMap).player.growthOf(drop), FREES_UNKNOWN);
 });
 
-test('there is no estimate for an apply() of the application, or for an unknown operation', () => {
+test('returns no estimate for a custom apply() or an unknown operation', () => {
   class Custom extends TangoObject {
     protected apply(): void {}
     protected checkpoint(): void {}

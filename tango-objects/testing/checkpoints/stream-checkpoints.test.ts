@@ -1,4 +1,4 @@
-/** A checkpoint of the streams that names none would hide every object from the next sequencer. */
+/** An empty stream checkpoint would hide every object from the next sequencer. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { attachScripted } from '../support/scripted-tango.ts';
 
 const checkpoints = chosen(suite('stream checkpoints'));
 
-checkpoints('none is written before the sequencer of a store is built', () => {
+checkpoints('writes no stream checkpoint before the sequencer of a store is built', () => {
   const { memory } = smallLog({
     storageUnits: 1,
     replicas: 1,
@@ -43,7 +43,7 @@ checkpoints('none is written before the sequencer of a store is built', () => {
 });
 
 checkpoints(
-  'an empty one of an earlier build hides nothing from a start or a failover',
+  'an empty stream checkpoint from an earlier version hides no streams after a restart or failover',
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-streams-'));
     const streamsOf = ({ handle }: Tango): number =>
@@ -58,7 +58,7 @@ checkpoints(
       await tango.close();
       tango = await open({ directory });
       assert.is(streamsOf(tango), streams, 'after a start');
-      // As a builder leaves it that dies while it installs.
+      // Simulate a builder that dies while installing the streams.
       new LogMemory(tango.handle.buffers).sequencer.resetStreams(0);
       await tango.log.reconfigure({ sequencer: 'replace' });
       assert.is(streamsOf(tango), streams, 'after a failover');

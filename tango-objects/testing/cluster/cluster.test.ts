@@ -1,4 +1,7 @@
-/** Processes that share a log in etcd, as a program sees them. Here they are owners in one process. */
+/**
+ * Tests the public behaviour of processes that share a log in etcd. Separate owners in one process stand in
+ * for them.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +44,7 @@ function test(name: string, body: () => Promise<void>): void {
 }
 
 if (ETCD_VERSION === undefined) {
-  cluster('there is no etcd here (PATH, TANGOLOG_ETCD): skipped', () => {});
+  cluster('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
 } else {
   cluster.before(async () => {
     etcd = await EtcdCluster.start();
@@ -52,7 +55,7 @@ if (ETCD_VERSION === undefined) {
   cluster.after(() => etcd.stop());
 }
 
-test('objects, transactions and threads span processes', async () => {
+test('objects and transactions work across processes and threads', async () => {
   const [one, other] = await two();
   const [here, there] = [await one.map<string, number>('m'), await other.map<string, number>('m')];
   const thread = await attach(other.handle);
@@ -75,7 +78,7 @@ test('objects, transactions and threads span processes', async () => {
   assert.is(here.get('n'), 0);
 });
 
-test('no read waits for a change that is under way', async () => {
+test('a read does not wait for a change in flight', async () => {
   const [one] = await two();
   const map = await one.map('m');
   await map.set('x', 1);
@@ -85,7 +88,7 @@ test('no read waits for a change that is under way', async () => {
   assert.is(map.get('x'), 2);
 });
 
-inLongRun(test)('a lock is free once its process has gone', async () => {
+inLongRun(test)('a lock is released when its process closes the log', async () => {
   const [one, other] = await two({ sessionTimeoutMs: SESSION_MS });
   const [lock, same] = [await one.lock('l'), await other.lock('l')];
   const { token } = await lock.acquire();
@@ -95,7 +98,7 @@ inLongRun(test)('a lock is free once its process has gone', async () => {
   assert.ok((await next).token > token);
 });
 
-test('a gateway is killed: nothing is lost, and its successor goes on', async () => {
+test('loses nothing when the gateway is killed and replaced', async () => {
   const [one, other] = await two();
   const map = await one.map<number, number>('m');
   let told = 0;
@@ -123,7 +126,7 @@ test('a gateway is killed: nothing is lost, and its successor goes on', async ()
 });
 
 inLongRun(test)(
-  'a gateway that comes after etcd was restored does not go on with another past',
+  'a gateway that starts after etcd was restored from a backup rejects the diverged log',
   async () => {
     const [one] = await two();
     const map = await one.map('m');
@@ -140,7 +143,7 @@ inLongRun(test)(
 );
 
 inLongRun(test)(
-  'what was asked of a gateway that has died, its successor does not do',
+  'a new gateway does not execute requests that were sent to its dead predecessor',
   async () => {
     const [one] = await two();
     const acknowledged: string[] = [];
@@ -159,7 +162,7 @@ inLongRun(test)(
     };
     for (let i = 0; i < 3; i++) {
       await goesOn();
-      // What is asked from here on waits for the next gateway, and its memory is used again before that.
+      // Requests now wait for the next gateway, and their memory is reused before that gateway starts.
       const stalled = one.stall('gateway', 60_000);
       let [seen, looks] = [0, 0];
       await until('nothing goes through', () => {
@@ -192,7 +195,7 @@ inLongRun(test)(
   },
 );
 
-inLongRun(test)('a caller is told in time that there is neither a gateway nor etcd', async () => {
+inLongRun(test)('calls time out when neither the gateway nor etcd is available', async () => {
   const [one] = await two();
   const append = (): Promise<unknown> => one.log.append(Buffer.from('x'));
   await append();
@@ -205,7 +208,7 @@ inLongRun(test)('a caller is told in time that there is neither a gateway nor et
     const [sync, trim, transact, change] = await within(60_000, 'what they are told', told);
     assert.equal([sync, trim, transact], ['ERR_TIMEOUT', 'ERR_TIMEOUT', 'ERR_TIMEOUT']);
     assert.ok(['ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(change), change);
-    // While this thread blocks, no other gateway is started.
+    // No replacement gateway starts while this thread blocks.
     await one.kill('gateway');
     assert.is(await codeOf(() => one.transactSync(() => 0)), 'ERR_TIMEOUT');
   } finally {
@@ -214,7 +217,7 @@ inLongRun(test)('a caller is told in time that there is neither a gateway nor et
   await until('everything goes on', async () => (await codeOf(append)) === 'none');
 });
 
-inLongRun(test)('the log is deleted from etcd: changes are refused, reads go on', async () => {
+inLongRun(test)('rejects changes but serves reads after the log is deleted from etcd', async () => {
   const admin = new EtcdAdmin({ endpoints: etcd.endpoints });
   const [one] = await two();
   const map = await one.map('m');
@@ -226,7 +229,7 @@ inLongRun(test)('the log is deleted from etcd: changes are refused, reads go on'
   admin.close();
 });
 
-test('a running log moves there, with what others do meanwhile', async () => {
+test('a running log migrates to etcd together with concurrent changes', async () => {
   const own = await opening({});
   const map = await own.map<number, number>('m');
   await map.set(-1, -1);
@@ -247,7 +250,7 @@ test('a running log moves there, with what others do meanwhile', async () => {
   await thread.close();
 });
 
-inLongRun(test)('a store moves once, however often it is opened, and back', async () => {
+inLongRun(test)('a store migrates to etcd only once, and a backup brings it back to disk', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
   const directory = join(folder, 'store');
   const own = await open({ ...SMALL, directory });
@@ -268,7 +271,7 @@ inLongRun(test)('a store moves once, however often it is opened, and back', asyn
   rmSync(folder, { recursive: true });
 });
 
-inLongRun(test)('a move that fails leaves everything as it was', async () => {
+inLongRun(test)('a failed migration changes nothing', async () => {
   const [one] = await two();
   await one.sync();
   const taken = { endpoints: etcd.endpoints, prefix: `test${prefixes}` };
@@ -279,7 +282,7 @@ inLongRun(test)('a move that fails leaves everything as it was', async () => {
   assert.is(await codeOf(() => one.migrate({ etcd: place() })), 'ERR_UNSUPPORTED');
 });
 
-test('what cannot work is refused, and nothing is written', async () => {
+test('rejects invalid and unsupported options', async () => {
   const taken = place();
   await opening({ etcd: taken });
   const wrong: [OpenOptions, string][] = [

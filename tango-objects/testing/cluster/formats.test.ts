@@ -1,4 +1,4 @@
-/** The format of a log in etcd: its upgrade, data of later versions, and refused joins. */
+/** Tests the log format in etcd: upgrades, data from later versions, and rejected opens. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -59,7 +59,7 @@ async function contentsOf(prefix: string): Promise<string[]> {
   return Promise.all(keys.map(async (key) => `${key} ${await admin.value(key)}`));
 }
 
-/** A log with the keys of format 1: trimmed once, and with a change after that. Resolves to its tail. */
+/** Creates a format 1 log with one trim followed by one change. Resolves to its tail. */
 async function makeFormat1(prefix: string): Promise<number> {
   const tango = await openAt(prefix);
   const map = await tango.map('map');
@@ -78,7 +78,7 @@ async function makeFormat1(prefix: string): Promise<number> {
   return tail;
 }
 
-test('a log of format 1 is upgraded once no earlier process lives, and loses nothing', async () => {
+test('upgrades a format 1 log without loss once no older process is alive', async () => {
   const tail = await makeFormat1('old');
   await admin.put('old/log/live/7', '');
   const before = await contentsOf('old');
@@ -102,7 +102,7 @@ test('a log of format 1 is upgraded once no earlier process lives, and loses not
   assert.equal(Object.fromEntries(await other.map('map')), { before: 1, after: 2, upgraded: 3 });
 });
 
-test('a refused open creates no log, and a signal cannot refuse one that has created it', async () => {
+test('a rejected open creates no log, and an abort cannot cancel an open that has created the log', async () => {
   assert.is(await codeOf(() => withoutMemory(() => openAt('new'))), 'ERR_OUT_OF_MEMORY');
   const controller = new AbortController();
   const opening = openAt('new', { signal: controller.signal });
@@ -113,7 +113,7 @@ test('a refused open creates no log, and a signal cannot refuse one that has cre
   assert.is(await codeOf(() => openAt('new', { signal: abortedAtNextThread() })), 'ERR_ABORTED');
 });
 
-test('a store whose move is refused stays as it is, and moves into the current format', async () => {
+test('a rejected migration leaves the store unchanged, and a successful one writes the current format', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-formats-'));
   const tango = await open({ directory, logBytes: 2 ** 20 });
   await (await tango.map('map')).set('key', 1);
@@ -147,7 +147,7 @@ const LATER: Readonly<Record<string, (prefix: string) => Promise<void>>> = {
 };
 
 for (const [i, [what, write]] of Object.entries(LATER).entries()) {
-  test(`an unknown ${what} ends the log in a process, and refuses the next`, async () => {
+  test(`an unknown ${what} stops the log in running processes and rejects new opens`, async () => {
     const prefix = `later-${i}`;
     const tango = await openAt(prefix);
     await write(prefix);

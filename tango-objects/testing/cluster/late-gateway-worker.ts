@@ -1,6 +1,6 @@
 /**
- * A process whose gateway dies while all its threads stand still, and the thread that has a lock there: see
- * late-gateway.test.ts.
+ * A worker for late-gateway.test.ts. It acts as the owner of a process whose gateway dies while all its
+ * threads are blocked, or as the thread in that process that holds a lock.
  */
 import { extname } from 'node:path';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
@@ -11,11 +11,14 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import { attach, open } from '../../tango.ts';
 
 export interface LateGatewayData {
-  /** Of the owner. */
+  /** Set for the owner. */
   readonly options?: OpenOptions;
-  /** Of the other thread. */
+  /** Set for the lock holder. */
   readonly handle?: TangoHandle;
-  /** Told once another process has the lock, and once the next gateway is there. */
+  /**
+   * `taken` is signalled when another process has acquired the lock, and `served` when the next gateway is
+   * running.
+   */
   readonly taken: SharedArrayBuffer;
   readonly served: SharedArrayBuffer;
 }

@@ -1,4 +1,7 @@
-/** A process has no gateway for longer than its session: no thread there believes that it has a lock. */
+/**
+ * If a process has no gateway for longer than its session timeout, none of its threads may still consider a
+ * lock held.
+ */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
@@ -14,7 +17,7 @@ const lateGateway = suite('a gateway that comes late');
 
 const test = ETCD_VERSION === undefined ? lateGateway.skip : lateGateway;
 
-inLongRun(test)('the lock that its process has lost is lost for each thread', async () => {
+inLongRun(test)('every thread learns that its process has lost a lock', async () => {
   const etcd = await EtcdCluster.start();
   const options = {
     logBytes: 4 * 2 ** 20,
@@ -30,7 +33,7 @@ inLongRun(test)('the lock that its process has lost is lost for each thread', as
   const tango = await open(options);
   await within(10_000, 'the death of the gateway', message());
   await within(20_000, 'the lock', (await tango.lock('l')).acquire());
-  // The next gateway needs some time to learn of that.
+  // Write a backlog, so that the next gateway needs some time to catch up.
   const map = await tango.map<number, string>('m');
   await Promise.all(Array.from({ length: 2000 }, (_, i) => map.set(i, 'x'.repeat(500))));
   const isHeld = message();

@@ -1,4 +1,4 @@
-/** An etcd whose flags allow less at once than its defaults do. */
+/** Tests against an etcd whose request limits are lower than the defaults. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
@@ -10,7 +10,7 @@ import { codeOf } from '../support/opened-logs.ts';
 
 const WAIT_MS = 60_000;
 const SIZES = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
-/** Room for an entry of 64 KiB, and not for two. */
+/** A request can hold one 64 KiB entry, but not two. */
 const FLAGS = [
   ...['--max-request-bytes', '100000'],
   ...['--max-txn-ops', '4'],
@@ -19,9 +19,9 @@ const FLAGS = [
 const limited = suite('an etcd that allows less than by default');
 
 if (ETCD_VERSION === undefined) {
-  limited('there is no etcd here (PATH, TANGOLOG_ETCD): skipped', () => {});
+  limited('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
 } else {
-  inLongRun(limited)('takes a log, its batches, its reads and its trims in parts', () =>
+  inLongRun(limited)('splits migrations, batches, reads and trims to fit the limits', () =>
     within(WAIT_MS, 'a log in a limited etcd', useLimited()),
   );
 }
@@ -43,7 +43,7 @@ async function useLimited(): Promise<void> {
   await other.sync();
   assert.equal([...same], [...map]);
   assert.is(same.get(19)?.trim(), '9');
-  // 6.6 MB were written, 4 MiB fit the log.
+  // 6.6 MB were written to a log of 4 MiB, so it must have been trimmed.
   const admin = new EtcdAdmin(etcd);
   assert.ok((await admin.keys('p/log/')).length < 100, 'what was trimmed is gone');
   admin.close();

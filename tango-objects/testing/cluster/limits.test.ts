@@ -1,4 +1,4 @@
-/** The limit of a log in etcd: raising it, removing it, and the limits of a move. */
+/** Tests the size limit of a log in etcd: raising it, removing it, and its effect on migration. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,7 +84,7 @@ test('a larger logBytes raises the limit in running processes, and Infinity remo
   assert.is(await appendBytes(running, 2 * MIB), 'none');
 });
 
-test('a process that was cut off learns the new limit when it reconnects', async () => {
+test('a disconnected process learns the new limit when it reconnects', async () => {
   const link = await Link.to(cluster.endpoints[0]);
   const away = await openWith({ logBytes: MIB, etcd: { endpoints: [link.url], prefix: 'away' } });
   link.cut();
@@ -96,7 +96,7 @@ test('a process that was cut off learns the new limit when it reconnects', async
   await link.close();
 });
 
-test('in a log without a limit, logBytes holds for one process only', async () => {
+test('in a log without a limit, logBytes applies to one process only', async () => {
   await openAt('own', { logBytes: MIB });
   const free = await openAt('own', { logBytes: Infinity });
   const meta = await admin.value('own/meta');
@@ -106,7 +106,7 @@ test('in a log without a limit, logBytes holds for one process only', async () =
   assert.is(await admin.value('own/meta'), meta);
 });
 
-test('a refused open does not raise the limit', async () => {
+test('a rejected open does not raise the limit', async () => {
   await openAt('refused', { logBytes: MIB });
   const meta = await admin.value('refused/meta');
   const larger = (more: OpenOptions = {}) => openAt('refused', { logBytes: 2 * MIB, ...more });
@@ -119,7 +119,7 @@ test('a refused open does not raise the limit', async () => {
   assert.is(await admin.value('refused/meta'), meta);
 });
 
-test('a move keeps the limit that the store remembers, unless a larger one is given', async () => {
+test("a migration keeps the store's limit unless a larger limit is given", async () => {
   const cases = [
     { stored: undefined, given: undefined, own: Infinity, shared: Infinity },
     { stored: undefined, given: 2 * MIB, own: 2 * MIB, shared: Infinity },
@@ -135,7 +135,7 @@ test('a move keeps the limit that the store remembers, unless a larger one is gi
   }
 });
 
-test("a move with less than the store's limit is refused, since etcd would refuse that open", async () => {
+test("rejects a migration with a logBytes below the store's limit", async () => {
   const directory = join(folder, 'smaller');
   await (await openWith({ directory, logBytes: 2 * MIB })).close();
   const before = digestsIn(directory);
@@ -153,16 +153,16 @@ async function assertStays(tango: Tango, prefix: string, excess: RegExp): Promis
   await tango.log.append(new Uint8Array(1));
 }
 
-test('a store with more bytes than memory can hold does not move', async () => {
+test('rejects the migration of a store with more bytes than memory can hold', async () => {
   const tango = await openWith({ directory: join(folder, 'bytes'), compaction: false });
   const position = await tango.log.append(new Uint8Array(1));
-  // Counted, but not written.
+  // Add to the byte count without writing the data.
   new LogMemory(tango.handle.buffers).usage.add(2048 * MIB, position);
   await assertStays(tango, 'bytes', /too large to move to etcd.*bytes=/);
 });
 
 if (IS_LONG) {
-  test('a store with more positions than memory can hold does not move', async () => {
+  test('rejects the migration of a store with more positions than memory can hold', async () => {
     const directory = join(folder, 'positions');
     const tango = await openWith({ directory, durability: 'later', compaction: false });
     const payload = new Uint8Array(1);

@@ -1,6 +1,6 @@
 /**
- * Transactions over a few lists that every client wants. Each is told before it takes effect, and when it has
- * ended: so of a process that is killed it is known what it may have done.
+ * Runs transactions on a few contended lists. Each transaction is reported before it can take effect and
+ * again when it finishes, so the possible effects of a killed process are known.
  */
 
 import type { Random } from '../../../actors/testing/simulation/random.ts';
@@ -13,10 +13,10 @@ import type { ListOperation, Transaction } from '../checkers/list-transaction.ts
 const LISTS = 4;
 const OPERATIONS_MAX = 3;
 const READ_ONLY_CHANCE = 0.3;
-/** A longer list is followed by the next. */
+/** A list that reaches this length is replaced by a new list. */
 const LENGTH_MAX = 30;
 
-/** JSON. Later notes of one transaction take the place of earlier ones. */
+/** A JSON report about a transaction. The fields of later notes override those of earlier notes. */
 export interface Note {
   readonly client: number;
   readonly number: number;
@@ -48,7 +48,7 @@ export class ListTransactions {
     this.#tell = tell;
   }
 
-  /** `client`: no two have the same. */
+  /** @param client A unique client number. */
   static async open(
     tango: Tango,
     random: Random,
@@ -80,7 +80,7 @@ export class ListTransactions {
     const call = monotonicMs();
     const body = (): void => {
       const operations = planned.flatMap((one) => this.#do(one.list, one.appends, one.value));
-      // BEFORE it can take effect.
+      // Report the transaction BEFORE it can take effect.
       this.#tell({ ...note, call, operations });
     };
     let outcome: Transaction['outcome'] = 'ok';
@@ -103,7 +103,7 @@ export class ListTransactions {
     return [read, { type: 'append', key, value }];
   }
 
-  /** The first list of that name that is not full, as this process sees it. */
+  /** Returns the key of the first list with this name that is not full in this process's view. */
   #keyOf(list: string): string {
     let number = 0;
     while ((this.#map.get(`${list}.${number}`)?.length ?? 0) >= LENGTH_MAX) number++;
@@ -117,7 +117,7 @@ const FAULTS = [
   'ERR_CLUSTER',
   'ERR_SESSION_EXPIRED',
   'ERR_CONFLICT',
-  // The thread that is to make room may be the one that is killed or cut off.
+  // The thread that should free space may be the thread that is killed or disconnected.
   'ERR_LOG_FULL',
 ];
 
@@ -126,7 +126,7 @@ function checkIsFault(error: unknown): asserts error is TangoError {
   throw error;
 }
 
-/** For the checker of histories. */
+/** Merges the notes into a history for the strict serializability checker. */
 export function historyOf(notes: readonly Note[]): Transaction[] {
   const known = new Map<string, Note>();
   for (const note of notes) {

@@ -1,4 +1,4 @@
-/** A thread that changes something while it has a lock, or after it has lost it. */
+/** A worker that makes a change while it holds a lock, or after it has lost the lock. */
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
@@ -9,13 +9,16 @@ import { codeOf } from '../support/opened-logs.ts';
 export interface LockWriterData {
   readonly handle: TangoHandle;
   readonly lock: string;
-  /** It stands still until it is told by this; else it changes something once it gets a message. */
+  /**
+   * If set, the worker blocks until this buffer is signalled. Otherwise it makes a change when it receives
+   * a message.
+   */
   readonly told?: SharedArrayBuffer;
 }
 
 export interface AfterStall {
   readonly isHeld: boolean;
-  /** Of its next change, and of the one after. */
+  /** The error codes of the first two changes after the stall. */
   readonly codes: readonly string[];
 }
 

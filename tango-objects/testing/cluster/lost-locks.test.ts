@@ -1,6 +1,6 @@
 /**
- * A thread ends, or stands still, while its process lives: other processes learn of it, although no thread in
- * that process has the lock open.
+ * When a thread exits or stalls in a live process, other processes must learn of it, even if no other
+ * thread in that process has the lock open.
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -22,7 +22,7 @@ import type { LockOrder } from '../sessions/lock-worker.ts';
 import type { AfterStall, LockWriterData } from './lock-writer-worker.ts';
 
 const LATEST_MS = 30_000;
-/** Several times what it takes to notice a death. */
+/** Several times the time needed to detect a thread's death. */
 const SLOW_MS = 500;
 const SHAPE = { logBytes: 2 ** 22, entryBytesMax: 4096, backpointers: 4 };
 const FILES = { lock: '../sessions/lock-worker', writer: './lock-writer-worker' } as const;
@@ -37,7 +37,7 @@ lostLocks.after.each(async () => {
   await Promise.all(opened.splice(0).map((tango) => tango.close()));
 });
 
-/** `around`: what happens to the log of the first. */
+/** Opens two owners of one log. `around` can instrument the first owner's `ClusterLog`. */
 async function two(
   sessionTimeoutMs: number,
   around = (_log: ClusterLog): void => {},
@@ -52,7 +52,7 @@ async function two(
   return opened;
 }
 
-/** Resolves with the first message of a further thread. */
+/** Starts a worker and resolves with its first message. */
 async function start(
   file: keyof typeof FILES,
   workerData: LockOrder | LockWriterData,
@@ -97,9 +97,9 @@ async function standsStill([one, other]: readonly Tango[]): Promise<void> {
   assert.ok(hold.isHeld, 'it belongs to the next one');
 }
 
-lostLocks('the lock of a thread that has died is free', async () => dies(await two(300)));
+lostLocks('releases the lock of a dead thread', async () => dies(await two(300)));
 
-lostLocks('that of a thread that stands still, too, which learns it first', async () => {
+lostLocks('releases the lock of a stalled thread and rejects its next change', async () => {
   await standsStill(await two(300));
 });
 
@@ -134,18 +134,18 @@ async function diesWithChange(isElsewhere: boolean): Promise<void> {
 }
 
 for (const where of ['in another process', 'in the same process']) {
-  lostLocks(`no thread ${where} has a lock before what its holder had sent is in the log`, () =>
+  lostLocks(`no thread ${where} acquires a lock before the changes of its dead holder are in the log`, () =>
     diesWithChange(where === 'in another process'),
   );
 }
 
-inLongRun(lostLocks)('nothing comes from a thread after its death was told', async () => {
+inLongRun(lostLocks)('appends nothing from a thread after its death was announced', async () => {
   const [one, other] = await two(300);
   const { worker, first } = await start('writer', { handle: one.handle, lock: 'l' });
   const { token, writer = 0 } = (await other.lock('l')).holder ?? {};
   assert.is(token, first);
   worker.postMessage('change it');
-  // The gateway stands still, too: what the thread sends waits for it.
+  // This also blocks the gateway, so the thread's change stays queued.
   block(SLOW_MS);
   const { threads } = new LogMemory(one.handle.buffers);
   const places = Array.from({ length: threads.count }, (_, thread) => thread);
@@ -160,7 +160,7 @@ inLongRun(lostLocks)('nothing comes from a thread after its death was told', asy
 });
 
 inLongRun(lostLocks)(
-  'a living thread keeps a lock, while others of its process come and go',
+  'a live thread keeps its lock while other threads in its process start and exit',
   async () => {
     const sessionTimeoutMs = 1000;
     const [one, other] = await two(sessionTimeoutMs);
@@ -190,7 +190,7 @@ inLongRun(lostLocks)(
 
 const inEtcd = ETCD_VERSION === undefined ? lostLocks.skip : lostLocks;
 
-inLongRun(inEtcd)('the same in etcd', async () => {
+inLongRun(inEtcd)('releases the locks of dead and stalled threads over real etcd', async () => {
   const etcd = await EtcdCluster.start();
   const options = {
     ...{ logBytes: SHAPE.logBytes, actorThreads: 1, sessionTimeoutMs: 1000 },

@@ -1,6 +1,6 @@
 /**
- * Whatever fails while a log moves to a cluster, and whichever process dies: exactly one of both logs is in
- * charge, and it has everything that was acknowledged.
+ * Injects failures and process deaths while a log migrates to a cluster. Afterwards exactly one of the two
+ * logs must be active, and it must contain everything that was acknowledged.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,13 +22,13 @@ import { codeOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const WAIT_MS = 60_000;
-/** Longer than a call to etcd goes on, so that it fails. */
+/** Longer than the timeout of an etcd call, so that the call fails. */
 const OUTAGE_MS = 1000;
 const TIMEOUT_MS = 600;
-/** Etcd, on the same machine, has done by then what it was asked. */
+/** A local etcd has executed a request within this time. */
 const SERVED_MS = 100;
 
-/** What a move asks of etcd, in this order, and what only that request has in it. */
+/** The etcd requests of a migration in order, each with a string that occurs only in that request. */
 const STEPS = {
   'the copy begins': '/copy',
   'entries are copied': '/log/0.1.',
@@ -70,7 +70,7 @@ class Scene {
     return (await admin.keys(`${this.prefix}/`)).includes(`${this.prefix}/meta`);
   }
 
-  /** `value`: what was acknowledged last. In the end the cluster has the log. */
+  /** Checks that the last acknowledged `value` survived, and completes the migration to the cluster. */
   async check(value: number): Promise<void> {
     let last = value;
     const isInCluster = await this.isInCluster();
@@ -100,7 +100,7 @@ function test(name: string, body: () => Promise<void>): void {
 }
 
 if (ETCD_VERSION === undefined) {
-  moves('there is no etcd here (PATH, TANGOLOG_ETCD): skipped', () => {});
+  moves('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
 } else {
   moves.before(async () => {
     etcd = await EtcdCluster.start();
@@ -117,10 +117,10 @@ if (ETCD_VERSION === undefined) {
 for (const [step, at] of Object.entries(STEPS)) {
   for (const arrives of [false, true]) {
     const when = `${arrives ? 'after' : 'before'}: ${step}`;
-    // The short run has the moment at which the other log is in charge.
+    // A short run tests only the moment at which the cluster's log becomes active.
     const define = at === LAST_STEP && arrives ? test : inLongRun(test);
 
-    define(`a process dies ${when}`, async () => {
+    define(`survives a process death ${when}`, async () => {
       const scene = await Scene.begin({ at, arrives });
       const broken = scene.link.broken();
       const options = { ...SMALL, directory: scene.directory };
@@ -140,23 +140,23 @@ for (const [step, at] of Object.entries(STEPS)) {
       await scene.check(1);
     });
 
-    inLongRun(test)(`etcd is away for a while ${when}`, async () => {
+    inLongRun(test)(`survives an etcd outage ${when}`, async () => {
       const scene = await Scene.begin({ at, arrives });
       await moveOver(scene);
     });
   }
 }
 
-inLongRun(test)('etcd is away again when the copy has been taken back', async () => {
+inLongRun(test)('survives a second etcd outage after the copy was rolled back', async () => {
   const scene = await Scene.begin(
     { at: LAST_STEP, arrives: false },
-    // Where the keys of a prefix end: it asks for all of them.
+    // The end key of the prefix's range, which identifies the request for all its keys.
     { at: `move${cases + 1}0`, arrives: true },
   );
   await moveOver(scene, 2);
 });
 
-/** A move of a running log, over a link that is mended after each break. */
+/** Migrates a running log over a link that is repaired after each break. */
 async function moveOver(scene: Scene, breaks = 1): Promise<void> {
   const own = await open({ ...SMALL, directory: scene.directory });
   let last = await increment(own, 0);
@@ -181,7 +181,7 @@ async function moveOver(scene: Scene, breaks = 1): Promise<void> {
   await scene.check(last);
 }
 
-inLongRun(test)('a log is closed while etcd does not answer the last step', async () => {
+inLongRun(test)('can be closed while etcd does not answer the last step of a migration', async () => {
   const scene = await Scene.begin({ at: LAST_STEP, arrives: false });
   const own = await open({ ...SMALL, directory: scene.directory });
   const last = await increment(own, 0);
@@ -189,13 +189,13 @@ inLongRun(test)('a log is closed while etcd does not answer the last step', asyn
   const code = codeOf(() => own.migrate({ etcd: scene.overLink }));
   await broken;
   await own.close();
-  // Only the cluster knows.
+  // Only the cluster knows whether the migration completed.
   assert.is(await codeOf(() => open({ directory: scene.directory })), 'ERR_UNSUPPORTED');
   assert.is(await code, 'ERR_CLOSED');
   await scene.check(last);
 });
 
-inLongRun(test)('the thread that moves a log does not stand still', async () => {
+inLongRun(test)('the migrating thread never blocks', async () => {
   const scene = await Scene.begin({ at: LAST_STEP, arrives: true });
   const own = await open({ ...SMALL, directory: scene.directory });
   const map = await own.map<string, number>('m');
@@ -208,13 +208,13 @@ inLongRun(test)('the thread that moves a log does not stand still', async () => 
   assert.is(map.get('x'), 1);
   scene.link.mend();
   const moved = await moving;
-  // Had the read waited for it, it would have ended before the move.
+  // If the read had waited for this change, the change would have settled before the migration finished.
   assert.is(await change, 'ERR_CLOSED');
   await moved.close();
   await scene.check(1);
 });
 
-inLongRun(test)('a log that is in the cluster says so when it cannot be opened there', async () => {
+inLongRun(test)('reports that the log has moved if it then cannot be opened in the cluster', async () => {
   const scene = await Scene.begin({ at: OPENING, arrives: false });
   const own = await open({ ...SMALL, directory: scene.directory });
   const error = await own.migrate({ etcd: scene.overLink }).catch((one) => one);

@@ -1,4 +1,4 @@
-/** Moves of a log to a cluster that cannot work: everything is as before. */
+/** Tests edge cases of migrating a log to a cluster. A migration that fails must change nothing. */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -22,7 +22,7 @@ const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 
 const moves = suite('moves to a cluster');
 
-/** The word with the highest number of a process that was seen alive (process-table.ts). */
+/** The index of the word that holds the highest process number seen alive (see process-table.ts). */
 const HIGHEST = 3;
 
 async function writerOf({ log }: Tango): Promise<number> {
@@ -30,7 +30,7 @@ async function writerOf({ log }: Tango): Promise<number> {
   return (entry as DataEntry).writer.thread;
 }
 
-/** An address at which no server answers. */
+/** Returns an address on which no server listens. */
 async function unusedAddress(): Promise<string> {
   const server = createServer();
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
@@ -39,7 +39,7 @@ async function unusedAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-inLongRun(moves)('a log that could not be opened there goes on', async () => {
+inLongRun(moves)('rejects the migration of a log whose options etcd does not support, and the log stays usable', async () => {
   const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
   const wrong: [OpenOptions, MigrateOptions, string][] = [
     [{ sequencer: false }, { etcd }, 'ERR_UNSUPPORTED'],
@@ -54,7 +54,7 @@ inLongRun(moves)('a log that could not be opened there goes on', async () => {
   }
 });
 
-inLongRun(moves)('a log without its sequencer stays, and goes on', async () => {
+inLongRun(moves)('rejects the migration of a log without a sequencer, and the log stays usable', async () => {
   const tango = await open(SMALL);
   await tango.log.reconfigure({ sequencer: 'none' });
   const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
@@ -63,7 +63,7 @@ inLongRun(moves)('a log without its sequencer stays, and goes on', async () => {
   await tango.close();
 });
 
-inLongRun(moves)('a store whose cluster is away is closed, and can be opened again', async () => {
+inLongRun(moves)('closes the store if the cluster is unreachable, so that it can be reopened', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
   const directory = join(folder, 'store');
   await (await open({ ...SMALL, directory })).close();
@@ -76,7 +76,7 @@ inLongRun(moves)('a store whose cluster is away is closed, and can be opened aga
 });
 
 if (ETCD_VERSION !== undefined) {
-  inLongRun(moves)('the signal with which a log was opened has no say in its move', async () => {
+  inLongRun(moves)('the signal passed to open() does not affect a later migration', async () => {
     const etcd = await EtcdCluster.start();
     const opening = new AbortController();
     const tango = await open({ ...SMALL, signal: opening.signal });
@@ -86,13 +86,13 @@ if (ETCD_VERSION !== undefined) {
     await etcd.stop();
   });
 
-  inLongRun(moves)('a log that has grown is opened by others with as much room', async () => {
+  inLongRun(moves)('other processes open a log that has grown with its full capacity', async () => {
     const cluster = await EtcdCluster.start();
     const etcd = { endpoints: cluster.endpoints, prefix: 'p' };
     const logBytes = 2 ** 20;
     const tango = await open({ ...SMALL, logBytes, compaction: false });
     await tango.log.reconfigure({ add: 2 });
-    // More than fits one chain.
+    // Append more than one chain can hold.
     for (let i = 0; i < 300; i++) await tango.log.append(new Uint8Array(4000));
     const moved = await tango.migrate({ etcd });
     const other = await within(20_000, 'another process', open({ actorThreads: 1, etcd }));
@@ -102,7 +102,7 @@ if (ETCD_VERSION !== undefined) {
     await cluster.stop();
   });
 
-  inLongRun(moves)('a move that a trim has overtaken fails, and can be repeated', async () => {
+  inLongRun(moves)('a migration that a trim overtakes fails and can be retried', async () => {
     const cluster = await EtcdCluster.start();
     const trims = {
       'a prefix that is not copied yet': ({ log }: Tango) => log.trimPrefixSync(log.tailSync() - 1),
@@ -110,12 +110,12 @@ if (ETCD_VERSION !== undefined) {
     };
     for (const [what, trim] of Object.entries(trims)) {
       const tango = await open({ ...SMALL, compaction: false });
-      // Three batches.
+      // Enough data for three batches.
       for (let i = 0; i < 600; i++) tango.log.appendSync(new Uint8Array(4000));
       await tango.log.trim(1);
       const { holds } = viewsOf(tango);
       const hold = holds.hold.bind(holds);
-      // The move takes its next hold after each batch.
+      // The migration acquires a new hold after each batch.
       holds.hold = (position) => {
         if (position > 0) {
           holds.hold = hold;
@@ -132,7 +132,7 @@ if (ETCD_VERSION !== undefined) {
     await cluster.stop();
   });
 
-  moves('no thread appends to a log that has moved, not even once its owner has gone', async () => {
+  moves('no thread can append to a migrated log, even after its owner has exited', async () => {
     const etcd = await EtcdCluster.start();
     const tango = await open(SMALL);
     const { sequencer } = new LogMemory(tango.handle.buffers);
@@ -143,7 +143,7 @@ if (ETCD_VERSION !== undefined) {
   });
 
   inLongRun(moves)(
-    'a thread that appends without a pause until the log has moved loses nothing',
+    'a thread that appends continuously during a migration loses nothing',
     async () => {
       const etcd = await EtcdCluster.start();
       const tango = await open({ actorThreads: 1, logBytes: 2 ** 25 });
@@ -173,7 +173,7 @@ if (ETCD_VERSION !== undefined) {
     },
   );
 
-  inLongRun(moves)('a store moves to one prefix only', async () => {
+  inLongRun(moves)('a store can migrate to only one prefix', async () => {
     const etcd = await EtcdCluster.start();
     const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
     const directory = join(folder, 'store');
@@ -183,7 +183,7 @@ if (ETCD_VERSION !== undefined) {
     const mark = join(directory, 'moved-to-etcd.json');
     const { isOver, ...move } = JSON.parse(readFileSync(mark, 'utf8'));
     assert.is(isOver, true);
-    // Over, and as a process leaves it that dies before it knows that the move is over.
+    // Test a completed migration, and one whose process died before recording the completion.
     for (const one of [{ ...move, isOver }, move]) {
       writeFileSync(mark, JSON.stringify(one));
       const code = await codeOf(() => open({ ...SMALL, directory, etcd: at('b') }));
@@ -195,7 +195,7 @@ if (ETCD_VERSION !== undefined) {
   });
 
   inLongRun(moves)(
-    'a backup gives no process the number of a process that was never seen alive',
+    'a backup does not reuse the number of a process that was never seen alive',
     async () => {
       const etcd = await EtcdCluster.start();
       const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
@@ -204,7 +204,7 @@ if (ETCD_VERSION !== undefined) {
       const other = await open(options);
       const theirs = await writerOf(other);
       await one.sync();
-      // As if the other one had come and gone while this one was cut off.
+      // Simulate that the other process joined and left while this process was disconnected.
       const processes = new Int32Array(one.handle.buffers.processes!);
       processes[HIGHEST] = processOf(theirs) - 1;
       await one.backup(folder);
@@ -217,7 +217,7 @@ if (ETCD_VERSION !== undefined) {
   );
 
   inLongRun(moves)(
-    'the lock that a process had in a backup is not taken for that of another',
+    'a lock held in a backup is not attributed to a new process',
     async () => {
       const etcd = await EtcdCluster.start();
       const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
@@ -227,7 +227,7 @@ if (ETCD_VERSION !== undefined) {
       await (await lost.lock('held')).acquire();
       await lost.backup(directory);
       const next = await open({ ...SMALL, directory, etcd: at('next') });
-      // Under a session of this thread: the number of the one before had ended.
+      // Start a session in this thread. The previous session with the same number has ended.
       await within(10_000, 'any lock', (await next.lock('other')).acquire());
       await within(10_000, 'the lock', (await next.lock('held')).acquire());
       await Promise.all([lost.close(), next.close()]);

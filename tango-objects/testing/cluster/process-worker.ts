@@ -1,6 +1,6 @@
 /**
- * A process that shares a log in etcd, with two threads that run transactions until they are told to stop, or
- * are killed. Each thread writes its notes into a file of its own.
+ * A process that shares a log in etcd. Its two threads run transactions until they are stopped or killed,
+ * and each thread writes its notes to its own file.
  */
 import { appendFileSync } from 'node:fs';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -12,10 +12,10 @@ import { ListTransactions, type Note } from './list-transactions.ts';
 
 export interface ProcessOrder {
   readonly etcd: EtcdOptions;
-  /** Its threads have this number and the next one. */
+  /** The two threads use this client number and the next. */
   readonly client: number;
   readonly seed: number;
-  /** In which the notes are. */
+  /** The folder for the notes. */
   readonly folder: string;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Two processes of two threads share a log in an etcd cluster of three, while members and processes are
- * killed or stand still: what was acknowledged is there once, and the transactions are strictly serializable.
- * For longer:
+ * Two processes with two threads each share a log in a three-member etcd cluster, while members and
+ * processes are killed or paused. Every acknowledged append must be present exactly once, and the
+ * transactions must be strictly serializable. For a longer run:
  *
  *     CLUSTER_FAULTS=100 node dist/tango-objects/testing/cluster/processes.test.js
  */
@@ -25,7 +25,7 @@ const FAULTS = amount('CLUSTER_FAULTS', { short: 0, long: 15 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ENTRY = new URL(`./process-worker${extname(import.meta.url)}`, import.meta.url);
 const PROCESSES = 2;
-/** Acknowledged between two faults, by all together. */
+/** The total number of acknowledged transactions between two faults. */
 const BETWEEN = 30;
 const DEADLINE_MS = 60_000;
 const LOOK_MS = 50;
@@ -77,13 +77,13 @@ class Scene {
   notes(): readonly Note[] {
     return readdirSync(this.folder).flatMap((name) => {
       const lines = readFileSync(join(this.folder, name), 'utf8').split('\n');
-      // What a process was writing when it was killed.
+      // Drop the last line, which is incomplete if the process was killed while writing it.
       lines.pop();
       return lines.map((line) => JSON.parse(line) as Note);
     });
   }
 
-  /** Lets all of them go on for a while. */
+  /** Waits until BETWEEN more transactions have been acknowledged. */
   async work(): Promise<void> {
     const acknowledged = (): number => {
       const isOk = ({ outcome }: Note): boolean => outcome === 'ok';
@@ -119,7 +119,7 @@ async function disturb(scene: Scene, number: number): Promise<void> {
     await Promise.all([member.kill(), next.kill()]);
     await Promise.all([member.start(), next.start()]);
   } else {
-    // Each member in turn: so the leader, whichever it is.
+    // The members are killed in rotation, so the leader is among them.
     await member.kill();
     await scene.work();
     await member.start();
@@ -127,10 +127,10 @@ async function disturb(scene: Scene, number: number): Promise<void> {
 }
 
 if (ETCD_VERSION === undefined) {
-  processes('there is no etcd here (PATH, TANGOLOG_ETCD): skipped', () => {});
+  processes('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
 } else {
   (FAULTS > 0 ? processes : processes.skip)(
-    `strictly serializable, and nothing is lost: SEED=${SEED}`,
+    `transactions are strictly serializable and none is lost: SEED=${SEED}`,
     async () => {
       const scene = new Scene(await EtcdCluster.start({ members: 3 }));
       try {

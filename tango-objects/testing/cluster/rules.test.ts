@@ -1,4 +1,7 @@
-/** What a program relies on in one process, where several share the log: one case each. */
+/**
+ * Tests that single-process guarantees still hold when several processes share the log, one guarantee per
+ * test.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -39,7 +42,7 @@ rules.after.each(async () => {
 });
 
 rules(
-  'a transaction fails only for what is so, not for what another has changed before',
+  'a transaction does not fail because of a stale view of an acknowledged change',
   async () => {
     const [one, other] = await processes(2, 20);
     for (let i = 0; i < 20; i++) {
@@ -57,7 +60,8 @@ inLongRun(rules)('checkpoints of several processes do not fill the log', async (
   const checkpoints = (): number =>
     all.reduce((sum, { tango }) => sum + tango.stats().thread.checkpoints, 0);
   let isOver = false;
-  // The states take more than a quarter of the log: it has no room for those of every process at once.
+  // The state takes more than a quarter of the log, so the log cannot hold a checkpoint from every process
+  // at once.
   const writing = all.map(async ({ map }, first) => {
     for (let i = first; !isOver; i++) await map.set(i % 75, 'x'.repeat(4000));
   });
@@ -68,7 +72,7 @@ inLongRun(rules)('checkpoints of several processes do not fill the log', async (
   for (const { map } of all) assert.equal([...map], [...all[0].map]);
 });
 
-rules('a cluster that answers late is asked once, and its answer counts', async () => {
+rules('asks a slow cluster only once and uses its late reply', async () => {
   const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE });
   const log = await cluster.open();
   const tango = await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, log);
@@ -77,7 +81,7 @@ rules('a cluster that answers late is asked once, and its answer counts', async 
   let asked = 0;
   log.sync = async () => {
     asked++;
-    // Longer than a thread waits before it asks its gateway again.
+    // Longer than a thread waits before it repeats a request to its gateway.
     await new Promise((resolve) => setTimeout(resolve, 3 * DEFAULT_TIMES.requestMs));
     return sync();
   };
@@ -86,7 +90,7 @@ rules('a cluster that answers late is asked once, and its answer counts', async 
 });
 
 inLongRun(rules)(
-  'a change that comes after more than the memory holds has room all the same',
+  'a change succeeds even if it arrives after more data than memory holds',
   async () => {
     const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE, delayMsMax: 0 });
     const [log, slow] = [await cluster.open(), await cluster.open()];
@@ -114,7 +118,7 @@ inLongRun(rules)(
 );
 
 inLongRun(rules)(
-  'a process that was cut off goes on from a checkpoint that it does not have yet',
+  'a process that was disconnected resumes from a checkpoint that it has not received yet',
   async () => {
     const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE });
     const [log, cut] = [await cluster.open(), await cluster.open()];
@@ -135,7 +139,7 @@ inLongRun(rules)(
   },
 );
 
-rules('no thread gets a number of another process, however many there were', async () => {
+rules('throws rather than give a thread an incarnation number of another process', async () => {
   const [{ tango }] = await processes(1, 0);
   const { threads } = new LogMemory(tango.handle.buffers);
   threads.numberFrom(firstIncarnation(2) - 2);

@@ -1,5 +1,6 @@
 /**
- * Several processes share a log, under a cluster in memory that delays, loses and cuts off. To repeat a seed:
+ * Several processes share a log in an in-memory cluster that delays and drops messages and disconnects
+ * processes. To reproduce a seed:
  *
  *     SEED=7 node dist/tango-objects/testing/cluster/shared-log.test.js
  */
@@ -40,7 +41,7 @@ async function join(cluster: MemoryCluster, random: Random): Promise<Process> {
   return { log, tango, clients, notes };
 }
 
-/** What may happen to a process, and ends. */
+/** Injects temporary faults into a process: lease expiries and disconnections. */
 async function disturb({ log }: Process, random: Random): Promise<void> {
   const rest = (): Promise<void> => new Promise((done) => setTimeout(done, 100 * random.next()));
   for (let i = 0; i < 3; i++) {
@@ -70,7 +71,7 @@ async function run(seed: number): Promise<void> {
       Promise.all(process.clients.map((client) => client.run((done) => done === TRANSACTIONS)));
     const first = processes.map(work);
     if (random.chance(0.7)) first.push(disturb(processes[1], random.fork('faults')));
-    // One comes late.
+    // A third process joins late.
     processes.push(await join(cluster, random));
     await Promise.all([...first, work(processes[2])]);
     const history = historyOf(processes.flatMap(({ notes }) => notes));

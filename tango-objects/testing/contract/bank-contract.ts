@@ -1,4 +1,4 @@
-/** An application's own object passes as well: accounts that conflict one by one. */
+/** The contract of an application-defined object: a bank whose conflicts are detected per account. */
 import fc from 'fast-check';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -26,7 +26,7 @@ export class Bank extends TangoObject<Transfer> {
     return this.query(() => [...this.#balances.keys()].sort());
   }
 
-  /** Resolves to what `from` has left. */
+  /** Resolves to the new balance of `from`. */
   transfer(from: string, to: string, amount: number): Promise<number> {
     return this.update({ from, to, amount }, [from, to]);
   }
@@ -40,7 +40,7 @@ export class Bank extends TangoObject<Transfer> {
     throw new TangoError('ERR_INVALID_ARGUMENT', `at least 0 was expected: amount=${amount}`);
   }
 
-  /** Accounts exist from their first transfer on. */
+  /** The first transfer creates an account, so it has an effect even if the amount is 0. */
   protected override hasEffect({ from, to, amount }: Transfer): boolean {
     const isKnown = this.#balances.has(from) && this.#balances.has(to);
     return !isKnown || (amount > 0 && from !== to);

@@ -1,4 +1,4 @@
-/** What the cases of a contract run in: two clients of one log, and objects that were not used yet. */
+/** The fixture for contract cases: two clients of one log, and a fresh object for each case. */
 
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
@@ -10,9 +10,9 @@ const LOG_BYTES = 128 * 2 ** 20;
 
 export class CaseWorld {
   readonly tango: Tango;
-  /** On the other link, in the long run. */
+  /** A second client. With LONG=1 it uses the other kind of link. */
   readonly other: Tango;
-  /** An object that a transaction changes so that it has something to commit. */
+  /** A counter that a transaction increments so that it has a change to commit. */
   readonly witness: TangoCounter;
   readonly #logs: OpenedLogs;
   #names = 0;
@@ -24,7 +24,7 @@ export class CaseWorld {
     this.witness = witness;
   }
 
-  /** `place`: where the log is kept; by default in memory. */
+  /** @param place Options that select where the log is stored. The default is in memory. */
   static async open(place: OpenOptions = {}): Promise<CaseWorld> {
     const logs = new OpenedLogs();
     const tango = await logs.open({
@@ -41,7 +41,7 @@ export class CaseWorld {
     return this.#logs.close();
   }
 
-  /** Of no object so far. */
+  /** Returns an object name that has not been used yet. */
   newName({ name }: ObjectContract): string {
     return `${name} ${++this.#names}`;
   }
@@ -50,14 +50,14 @@ export class CaseWorld {
     return Caller.open(contract, this.tango, this.newName(contract));
   }
 
-  /** The same object in both clients. */
+  /** Opens the same new object in both clients. */
   async openTwo(contract: ObjectContract): Promise<[Caller<object>, Caller<object>]> {
     const name = this.newName(contract);
     const one = await Caller.open(contract, this.tango, name);
     return [one, await Caller.open(contract, this.other, name)];
   }
 
-  /** In a client that has played nothing yet. */
+  /** Calls `use` with a newly attached client that has not played any of the log. */
   async withLateClient(use: (late: Tango) => Promise<void>): Promise<void> {
     const late = await attach(this.tango.handle);
     try {

@@ -1,4 +1,7 @@
-/** Every pair of a contract's conflicts: a call in a transaction, and one of another client meanwhile. */
+/**
+ * Checks a contract's conflict table. Each cell pairs a call in a transaction with a concurrent call by
+ * another client.
+ */
 import type { CaseWorld } from './case-world.ts';
 import {
   type Call,
@@ -25,7 +28,7 @@ export async function findsConflicts(contract: ObjectContract, world: CaseWorld)
   if (wrong.length > 0) throw new Error(wrong.join('\n'));
 }
 
-/** Resolves to what is wrong with the number of attempts. */
+/** Resolves to a message if the transaction needed an unexpected number of attempts. */
 async function tryPair(
   contract: ObjectContract,
   world: CaseWorld,
@@ -39,7 +42,7 @@ async function tryPair(
   const result = tango.transactSync(() => {
     const found = one.callSync(inBody);
     if (++runs === 1) two.callSync(meanwhile);
-    // One that changes nothing has no conflicts.
+    // A transaction without changes never conflicts.
     world.witness.addSync(1);
     return found;
   });
@@ -49,7 +52,7 @@ async function tryPair(
     const before = given.map(inWords).join(', ');
     return `after ${before}: ${words}: attempts=${runs}, expected=${expected}`;
   }
-  // Either way it is as if the transaction had begun when it was committed.
+  // With or without a conflict, the result is as if the transaction had run at its commit point.
   model.call(meanwhile);
   expectSame(result, model.call(inBody), `what is given by ${words}`);
   expectSame(one.observe(), model.observe(), `the object after ${words}`);

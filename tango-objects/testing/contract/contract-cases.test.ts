@@ -1,4 +1,7 @@
-/** Each case of the contract fails an object that is wrong in the way it looks for. */
+/**
+ * Tests the contract cases themselves: each case must fail for an object with the defect that it checks
+ * for.
+ */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,7 +16,7 @@ import { call, type ObjectContract } from './object-contract.ts';
 type Sums = Map<unknown, unknown>;
 type Operation = readonly [key: unknown, value: unknown];
 
-/** Of each key, the last value; right in all ways. Who reads it cannot change it by accident. */
+/** A correct key-value object. It guards the values that it returns against accidental mutation. */
 class Right extends TangoObject<Operation> {
   static readonly typeName: string = 'right';
   protected held: Sums = new Map();
@@ -26,7 +29,7 @@ class Right extends TangoObject<Operation> {
     return this.query(() => Array.from(this.held, ([key, value]) => [guarded(key), value]));
   }
 
-  /** Resolves to what was there. */
+  /** Resolves to the previous value. */
   set(key: unknown, value: unknown): Promise<unknown> {
     return this.update([key, value], [key]);
   }
@@ -152,7 +155,7 @@ class StaysOnTrial extends Right {
   }
 }
 
-/** Views of one thread have one state. */
+/** State that all views in this thread wrongly share. */
 const shared: Sums = new Map();
 class SharesItsState extends Right {
   protected override held = shared;
@@ -217,7 +220,7 @@ class DescribesByChance extends Right {
   static readonly describe = (): number => DescribesByChance.calls++;
 }
 
-/** An export reads it as a map, which makes another thing of its checkpoint than of its changes. */
+/** An export treats this object as a map, so its checkpoint and its changes are exported differently. */
 class PassesForAMap extends Right {
   static override readonly typeName = 'map';
 }
@@ -277,14 +280,14 @@ async function expectFound(
 }
 
 for (const [name, type, message] of WRONG) {
-  contract(`${type.name} is found by: ${name}`, () => expectFound(name, { type }, message));
+  contract(`${type.name} is caught by: ${name}`, () => expectFound(name, { type }, message));
 }
 
 for (const [name, check] of Object.entries(CONTRACT_CASES)) {
-  contract(`an object that is right passes: ${name}`, () => check(right, world, DRAW));
+  contract(`a correct object passes: ${name}`, () => check(right, world, DRAW));
 }
 
-contract('a table of conflicts has a mark for each pair', async () => {
+contract('rejects a conflict table without exactly one valid mark per pair', async () => {
   for (const marks of ['x', 'xy', 'x.x']) {
     const conflicts = [{ ...right.conflicts[0], inBody: [[['get', 'a'], marks]] as const }];
     await expectFound(CONFLICTS, { conflicts }, /x or \. for each call/);

@@ -1,4 +1,4 @@
-/** The cases that every object passes. Each throws what is wrong, with the calls that show it. */
+/** The cases that every object must pass. A failing case throws an error that lists the calls involved. */
 import fc from 'fast-check';
 import type { Fields } from '../../export/class-lines.ts';
 import { fieldsOf } from '../../export/json-lines.ts';
@@ -15,11 +15,11 @@ import {
 import { type Step, stepsOf, take } from './steps.ts';
 import { keepsValues, refusesWhatCannotBeEncoded, takesLargeValues } from './value-cases.ts';
 
-/** How random sequences are drawn. */
+/** Options for generating random call sequences. */
 export interface Draw {
   readonly seed: number;
   readonly runs: number;
-  /** Of a sequence that fails, whether a shorter one is looked for. */
+  /** Whether to shrink a failing sequence. */
   readonly shrinks: boolean;
 }
 
@@ -29,7 +29,7 @@ export type ContractCase = (
   draw: Draw,
 ) => Promise<void>;
 
-/** By name: a sentence. */
+/** The cases, keyed by test name. */
 export const CONTRACT_CASES: Readonly<Record<string, ContractCase>> = {
   'does what its model does, outside of transactions and within': followsModel,
   'a view that is opened late is what the live one is, from the log or a checkpoint': replays,
@@ -83,7 +83,8 @@ async function converges(contract: ObjectContract, world: CaseWorld, draw: Draw)
     let model = new ModelCaller(contract);
     for (const [i, step] of steps.entries()) {
       model = await take(callers[i % 2], model, step);
-      // Between, a call is the first that has to look at the log.
+      // Compare only after every fourth step, so that in the other steps the call itself must catch up with
+      // the log.
       if (i % 4 < 3 && i < steps.length - 1) continue;
       for (const [client, caller] of callers.entries()) {
         expectSame(caller.observe(), model.observe(), `client ${client} after step ${i}`);
@@ -133,7 +134,7 @@ async function tells(contract: ObjectContract, world: CaseWorld, draw: Draw) {
   });
 }
 
-/** What an import makes of the lines is tested in cli/store-tools/contracts.test.ts. */
+/** Importing the exported lines is tested in cli/store-tools/contracts.test.ts. */
 async function exportsAlike(contract: ObjectContract, world: CaseWorld, draw: Draw) {
   const { tango, other } = world;
   await forSteps(contract, { ...draw, runs: Math.ceil(draw.runs / 8) }, async (steps) => {
@@ -143,19 +144,20 @@ async function exportsAlike(contract: ObjectContract, world: CaseWorld, draw: Dr
       (await client.objects()).find(({ object }) => object === name);
     await takeAll(caller, new ModelCaller(contract), steps);
     const info = await listed(tango);
-    // Locks are no objects of their own.
+    // Locks are not listed as separate objects.
     expectSame(info?.class, contract.type.keeper ? undefined : contract.type.typeName, 'its class');
     if (info === undefined) return;
     const lines = await exportOf(tango, [name]);
     await tango.forget(await tango.checkpoint());
     const { bytes = 0, elements } = (await listed(other)) ?? {};
     expectSame([bytes > 0, elements], [true, info.elements], 'its size after a checkpoint');
-    // An application's class is exported as bytes: its changes at first, and now its state.
+    // An application's class is exported as bytes: its changes before the checkpoint, and its state
+    // afterwards.
     if (!('state' in lines[0])) expectSame(await exportOf(other, [name]), lines, 'its lines');
   });
 }
 
-/** The operations on an object from a position on. */
+/** Returns the operations on an object from position `from` onwards. */
 export async function feedOf(tango: Tango, name: string, from: number): Promise<unknown[]> {
   const told: unknown[] = [];
   for await (const { updates } of tango.changes({
@@ -168,7 +170,7 @@ export async function feedOf(tango: Tango, name: string, from: number): Promise<
   return told;
 }
 
-/** Without the first line and the last. */
+/** Returns the exported lines, except the first and the last. */
 export async function exportOf(tango: Tango, objects?: string[]): Promise<Fields[]> {
   const lines: Fields[] = [];
   for await (const line of tango.export({ objects })) lines.push(fieldsOf(line));
@@ -195,7 +197,7 @@ async function takesBack(contract: ObjectContract, world: CaseWorld, draw: Draw)
 async function appendsOnlyChanges(contract: ObjectContract, world: CaseWorld, draw: Draw) {
   const { log } = world.tango;
   await forSteps(contract, draw, async (steps) => {
-    // In turns, so that what a view has to know may have been changed by the other client.
+    // Alternate between the clients, so that a call may depend on a change that the other client made.
     const callers = await world.openTwo(contract);
     const model = new ModelCaller(contract);
     for (const [i, { how, calls }] of steps.entries()) {

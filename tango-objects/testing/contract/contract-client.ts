@@ -1,4 +1,7 @@
-/** A client of the stress that makes calls of all contracts: histories for the linearizability checker. */
+/**
+ * A stress client that makes calls from all contracts and records histories for the linearizability
+ * checker.
+ */
 import fc from 'fast-check';
 import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { Operation } from '../checkers/operation.ts';
@@ -8,14 +11,14 @@ import type { ClientRecord } from '../stress/object-history.ts';
 import { CONTRACTS } from './contracts.ts';
 import { type Call, Caller, linearizabilityModel } from './object-contract.ts';
 
-/** What a thread is about to do: its input in the journal. */
+/** The call that a thread is about to make, as recorded in the journal. */
 export interface PlannedContractCall {
-  /** Name of the contract. */
+  /** The name of the contract. */
   readonly contract: string;
   readonly call: Call;
 }
 
-/** Drawn before the work begins, of each contract. */
+/** The number of calls generated in advance for each contract. */
 const CALLS = 300;
 const SYNC_CHANCE = 0.3;
 const SEED_MAX = 2 ** 31;
@@ -61,7 +64,7 @@ export class ContractClient extends ObjectClient {
   }
 }
 
-/** What is wrong with the calls of each contract, in words; nothing: []. */
+/** Checks each contract's history for linearizability. Returns a message for each history that fails. */
 export function wrongCalls(records: readonly ClientRecord[]): string[] {
   return CONTRACTS.flatMap((contract) => {
     const history = records.flatMap((record): Operation<Call>[] => {

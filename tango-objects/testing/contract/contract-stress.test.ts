@@ -1,7 +1,9 @@
 /**
- * Threads make calls of all contracts while threads are killed: the calls on each object are linearizable,
- * and all views are the same. `ROUNDS=` has as many rounds; `SEED=` repeats the victims and the calls of each
- * thread, not the moments of the machine.
+ * Threads make calls from all contracts while threads are being killed. The calls on each object must be
+ * linearizable, and all views must end up equal.
+ *
+ * `ROUNDS=` sets the number of rounds. `SEED=` reproduces the victims and each thread's calls, but not the
+ * timing.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -12,11 +14,11 @@ import { type PlannedContractCall, wrongCalls } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
 import { PLACES, Places } from './places.ts';
 
-/** In each place. */
+/** The number of rounds for each storage location. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 1 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const AGAIN = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
-/** A history of each round is short enough for the search. */
+/** Keeps each round's history short enough for the linearizability search. */
 const CALLS_A_ROUND = 80 * CONTRACTS.length;
 
 const stress = suite('contract stress');
@@ -24,12 +26,12 @@ const places = new Places();
 
 stress.after(() => places.close());
 
-/** Not at all in a short run, unless the environment asks for it. */
+/** A short run omits these tests unless `ROUNDS` is set. */
 const ifAny = ROUNDS > 0 ? stress : () => {};
 
 for (const place of PLACES) {
   ifAny(
-    `calls of four threads are linearizable, with kills, ${place}, in rounds: ${ROUNDS}`,
+    `calls from four threads are linearizable despite kills, ${place}, rounds: ${ROUNDS}`,
     async () => {
       const log = await places.newLog(place);
       const options = { seed: SEED, again: AGAIN, clients: 4, lanes: 1, killEveryMs: 60, log };
@@ -52,7 +54,7 @@ for (const place of PLACES) {
   );
 }
 
-stress('tells a call that no client can have made at its time, of any contract', () => {
+stress('detects a non-linearizable call for any contract', () => {
   const record = (
     contract: string,
     call: PlannedContractCall['call'],

@@ -1,4 +1,4 @@
-/** The suite of one object: `contractSuite(bankContract).run()`. */
+/** Builds the contract suite for one object. Usage: `contractSuite(bankContract).run()`. */
 import { randomInt } from 'node:crypto';
 import { suite, type Test } from 'uvu';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
@@ -8,7 +8,7 @@ import { CaseWorld } from './case-world.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import type { ObjectContract } from './object-contract.ts';
 
-/** Of random sequences, for each case that has any. */
+/** The number of random sequences for each randomized case. */
 const RUNS = amount('RUNS', { short: 2, long: 15 });
 const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CASE_MS_MAX = 60_000 + 1000 * RUNS;

@@ -1,4 +1,4 @@
-/** The contract of every object, for all that come with tangolog. `CASE='set:'` runs that of sets. */
+/** Runs the contract suite for every built-in object. `CASE='set:'` runs only the cases for sets. */
 import { contractSuite } from './contract-suite.ts';
 import { CONTRACTS } from './contracts.ts';
 

@@ -1,4 +1,4 @@
-/** The contracts of the objects that come with tangolog, and of one that an application might have. */
+/** The contracts of the built-in objects and of one application-defined example. */
 import { bankContract } from './bank-contract.ts';
 import { counterContract } from './counter-contract.ts';
 import { indexedMapContract } from './indexed-map-contract.ts';

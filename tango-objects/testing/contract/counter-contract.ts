@@ -1,4 +1,4 @@
-/** What a counter does: each call is of the whole of it, and each change tells the sum. */
+/** The counter's contract. Every call depends on the whole counter, and `add` returns the new sum. */
 import fc from 'fast-check';
 import { TangoCounter } from '../../counter/tango-counter.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -1,4 +1,7 @@
-/** A thread of places.test.ts: does each job under a permit, until it is killed with one of each in hand. */
+/**
+ * A worker for places.test.ts. It runs each job under a lock permit, and is killed while holding a job and
+ * a permit.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
@@ -8,9 +11,12 @@ export interface HolderOrder {
   readonly handle: TangoHandle;
   readonly link: LinkKind;
   readonly permits: number;
-  /** The job that it never ends, counted from 1. It reports that one's key, and goes on with others. */
+  /**
+   * The 1-based number of the job that the worker never finishes. It posts that job's key and continues
+   * with other jobs.
+   */
   readonly keeps: number;
-  /** It begins no more jobs than this. */
+  /** The maximum number of jobs to start. */
   readonly jobsMax: number;
 }
 

@@ -1,4 +1,4 @@
-/** What a map with a secondary index and a codec does: as a map, and it finds entries by their values. */
+/** The contract of a map with secondary indexes and a codec: the map contract plus lookups by value. */
 import fc from 'fast-check';
 import type { MapOptions } from '../../map/map-options.ts';
 import { TangoMap } from '../../map/tango-map.ts';
@@ -74,6 +74,6 @@ export const indexedMapContract: ObjectContract<TangoMap, IndexedMapModel> = {
       ],
     },
   ],
-  // The values are what JSON has.
+  // Test only the keys, because the codec restricts values to JSON.
   holders: (mapContract.holders ?? []).filter(({ isKey }) => isKey),
 };

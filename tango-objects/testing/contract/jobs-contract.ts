@@ -1,4 +1,4 @@
-/** What jobs do as long as no thread works on them. Threads do in places.test.ts. */
+/** The contract of a job queue without workers. Workers are tested in places.test.ts. */
 import fc from 'fast-check';
 import type { JobOptions } from '../../jobs/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -32,7 +32,7 @@ class JobsModel {
   }
 }
 
-/** In the order of their keys: the clock decides which comes first. */
+/** Returns the waiting jobs sorted by key, because their queue order depends on the clock. */
 function heldBy(jobs: TangoJobs): unknown[] {
   const all = jobs.list('waiting').map(({ key, data }): [string, unknown] => [key, data]);
   return all.sort(([one], [other]) => (one < other ? -1 : 1));

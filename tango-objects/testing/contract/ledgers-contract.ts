@@ -1,6 +1,6 @@
 /**
- * What ledgers do, whichever client writes: a ledger is created with its entries in one transaction. What
- * other threads may not do is in tango-ledgers.test.ts.
+ * The contract of ledgers. A ledger is created together with its entries in one transaction, so either
+ * client can write. The restrictions on other threads are tested in tango-ledgers.test.ts.
  */
 import fc from 'fast-check';
 import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
@@ -49,7 +49,7 @@ class LedgersModel {
     return this.held.delete(ledger);
   }
 
-  /** A transaction that is refused seals nothing. */
+  /** The transaction fails, so the ledger is not sealed. */
   sealAndAppend(ledger: number, _bytes: Uint8Array): never {
     this.known(ledger);
     throw failure('ERR_SEALED');
@@ -94,7 +94,8 @@ export const ledgersContract: ObjectContract<TangoLedgers, LedgersModel> = {
       const created = ledgers.createSync();
       return [created, ...entries.map((one) => ledgers.appendSync(created, one))];
     },
-    // Alone, one that another was faster with gives false: it has looked for the ledger before.
+    // Run in a transaction: a standalone delete checks for the ledger first, and returns false if another
+    // client then deletes it.
     remove: (one: number) => ledgers.deleteSync(one),
     sealAndAppend: (one: number, more: Uint8Array) => {
       ledgers.sealSync(one);
@@ -119,7 +120,7 @@ export const ledgersContract: ObjectContract<TangoLedgers, LedgersModel> = {
         [['read', 0], '.xx.'],
         [['read', 1, 0, 2], '...x'],
         [['list'], 'x.xx'],
-        // It may be created.
+        // Ledger 2 may be created concurrently.
         [['last', 2], 'x.xx'],
         [['write', Uint8Array.of(5)], 'x.xx'],
         [['seal', 0], '.xx.'],

@@ -1,4 +1,7 @@
-/** What a list does: elements conflict one by one, appends with the length, the rest with all. */
+/**
+ * The list's contract. Element access conflicts per index, appends conflict with reads of the length, and
+ * other changes conflict with every read.
+ */
 import fc from 'fast-check';
 import { invalid } from '../../../common/arguments.ts';
 import { TangoList } from '../../list/tango-list.ts';
@@ -158,7 +161,7 @@ export const listContract: ObjectContract<TangoList, ListModel> = {
         ['insert', 3, 9],
         ['delete', 2],
         ['clear'],
-        // Outside of the list: it changes nothing.
+        // The index is out of range, so this call changes nothing.
         ['set', 7, 9],
       ],
       inBody: [

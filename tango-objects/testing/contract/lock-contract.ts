@@ -1,6 +1,6 @@
 /**
- * What a lock does for one that takes it and frees it at once. Its tokens, its line, and the death of a
- * holder are tested in tango-lock.test.ts and places.test.ts.
+ * The lock's contract for a client that acquires it and releases it immediately. Tokens, queueing and the
+ * death of a holder are tested in tango-lock.test.ts and places.test.ts.
  */
 import fc from 'fast-check';
 import { TangoLock } from '../../lock/tango-lock.ts';
@@ -33,7 +33,9 @@ export const lockContract: ObjectContract<TangoLock, LockModel> = {
       hold?.releaseSync();
       return hold !== undefined;
     },
-    /** How many requests get a permit, and how many different tokens the holders have. */
+    /**
+     * Returns the number of requests that get a permit and the number of distinct tokens among the holders.
+     */
     share: (permits: number, wanted: number) => {
       const shared = lock.usedAs({ permits, durability: undefined });
       const holds = Array.from({ length: wanted }).flatMap(() => shared.tryAcquireSync() ?? []);

@@ -1,4 +1,4 @@
-/** A map whose values are in the log is what a map is. */
+/** A map that stores its values in the log has the same contract as an ordinary map. */
 import { TangoLogMap } from '../../map/tango-log-map.ts';
 import { mapContract } from './map-contract.ts';
 import type { ObjectContract } from './object-contract.ts';

@@ -1,4 +1,4 @@
-/** What a map does: keys conflict one by one, `size` and iteration with every key. */
+/** The map's contract. Conflicts are detected per key; `size` and iteration conflict with every key. */
 import fc from 'fast-check';
 import type { ExpiryOptions } from '../../map/map-options.ts';
 import { TangoMap } from '../../map/tango-map.ts';
@@ -9,7 +9,7 @@ type Key = unknown;
 
 export class MapModel {
   readonly held = new Map<Key, unknown>();
-  /** For each key, whether it has a deadline. None passes during a test: see lapse(). */
+  /** Whether each key has a deadline. No deadline passes during a test; `lapse()` simulates expiry. */
   readonly timed = new Map<Key, boolean>();
 
   get size(): number {
@@ -78,7 +78,7 @@ export class MapModel {
     return isAbsent;
   }
 
-  /** 0 is the version of no key: it is the position of the object's name. */
+  /** Version 0 never matches a key, because position 0 holds an object's name. */
   setIfVersion(key: Key, value: unknown, version: 0 | undefined, options?: ExpiryOptions): boolean {
     return version === undefined && this.setIfAbsent(key, value, options);
   }
@@ -99,7 +99,7 @@ const DAY_MS = 86_400_000;
 const ttl = fc.constantFrom(undefined, { ttlMs: DAY_MS });
 const value = fc.integer({ min: 0, max: 999 });
 
-/** Of each map, whatever its order. */
+/** Generates the calls that all maps support, regardless of their key order. */
 export function mapCalls(key: fc.Arbitrary<Key>): fc.Arbitrary<Call> {
   return fc.oneof(
     { weight: 6, arbitrary: call('set', key, value, ttl) },
@@ -122,20 +122,20 @@ export function mapCalls(key: fc.Arbitrary<Key>): fc.Arbitrary<Call> {
   );
 }
 
-/** What a map without functions as arguments would have. */
+/** Wraps map operations as calls that take no function arguments and that the model can predict. */
 export function composedOfMap(map: TangoMap | TangoSortedMap) {
   return {
     setIfUnchanged: (key: Key, value: unknown): boolean => {
       const version = map.versionOf(key);
       if (version !== Number.MAX_SAFE_INTEGER) return map.setIfVersionSync(key, value, version);
-      // What the transaction has set itself has no version yet.
+      // A key that this transaction has set has no version yet.
       map.setSync(key, value);
       return true;
     },
     double: (key: Key, options?: ExpiryOptions): unknown =>
       map.updateSync(key, (old) => 2 * Number(old ?? 1), options),
     expires: (key: Key): boolean => map.expiresAt(key) !== undefined,
-    /** The key gets a deadline that has long passed, and a read finds that. */
+    /** Gives the key a deadline in the distant past, then reads the expired key. */
     lapse: (key: Key): unknown => {
       map.deleteSync(key);
       void map.importEntry(key, 0, 1);

@@ -1,4 +1,7 @@
-/** What a namespace does, without sessions: nodes conflict one by one, and a node with those that name it. */
+/**
+ * The namespace's contract, without sessions. A change to a node conflicts only with calls that refer to
+ * that node.
+ */
 import fc from 'fast-check';
 import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
@@ -8,7 +11,7 @@ import { call, type ObjectContract } from './object-contract.ts';
 interface ModelNode {
   readonly data: unknown;
   readonly version: number;
-  /** Children that were ever created, and that were deleted. */
+  /** The total numbers of children created and deleted. */
   readonly creates: number;
   readonly deletes: number;
 }
@@ -21,7 +24,7 @@ interface Look {
 
 const EMPTY = { version: 0, creates: 0, deletes: 0 };
 
-/** Slow and plain: a list of paths. */
+/** A simple, slow model: a flat map of paths. */
 class NamespaceModel {
   nodes = new Map<string, ModelNode>([['/', { ...EMPTY, data: undefined }]]);
 
@@ -178,7 +181,7 @@ export const namespaceContract: ObjectContract<TangoNamespace, NamespaceModel> =
         ['multi', [{ set: '/a', data: 2 }, { delete: '/x' }]],
       ],
       inBody: [
-        // What a node is does not depend on its children, until one looks at what concerns them.
+        // Reading a node conflicts with changes to its children only if it reads information about them.
         [['data', '/a'], 'x......x'],
         [['has', '/a'], 'x......x'],
         [['look', '/a'], 'xxx....x'],
@@ -186,11 +189,11 @@ export const namespaceContract: ObjectContract<TangoNamespace, NamespaceModel> =
         [['children', '/'], '.....x.x'],
         [['data', '/a/d'], '.x......'],
         [['has', '/a/d'], '.x......'],
-        // A name that ends in a number may be that of a sequential node.
+        // A name that ends in a number may belong to a sequential node.
         [['has', '/a/n0000000001'], '..x.....'],
         [['children', '/a/n0000000001'], '..x.....'],
         [['data', '/a/b'], '...x....'],
-        // Two that create children of one node do not conflict, sequential ones do.
+        // Creating different children of one node does not conflict, except for sequential children.
         [['create', '/a/e', 1], '........'],
         [['create', '/a/d', 1], '.x......'],
         [['create', '/a/e', 1, { sequential: true }], '.xx.....'],

@@ -1,7 +1,7 @@
 /**
- * What an object has to say of itself for the suite that every replicated object passes: its calls, what
- * they would do without a log, and which of them conflict. register-contract.ts is a short example,
- * bank-contract.ts one of an application's own object.
+ * Describes an object for the suite that every replicated object must pass: its calls, a sequential model,
+ * and a table of which calls conflict. See register-contract.ts for a short example and bank-contract.ts
+ * for an application-defined object.
  */
 import { inspect } from 'node:util';
 import { serialize } from 'node:v8';
@@ -13,71 +13,74 @@ import type { Tango } from '../../tango.ts';
 import type { Model } from '../checkers/operation.ts';
 
 /**
- * A call by its name and arguments: of a method, or of a property without any. One whose name has a twin
- * with the suffix `Sync` is a change, any other a read.
+ * A method name with its arguments, or a property name alone. A call is a change if the method has a `Sync`
+ * variant, and a read otherwise.
  */
 export type Call = readonly [method: string, ...args: unknown[]];
 
-/** How calls are made. `turn`: as promises, in one turn of the event loop. */
+/** How calls are made. `turn` starts all of them asynchronously in one event-loop tick. */
 export type How = 'sync' | 'promise' | 'turn' | 'transact' | 'transactSync';
 
-/** Which calls conflict where some have been made before: each of the pairs is tried. */
+/**
+ * A conflict table. Starting from the `given` state, every pair of `inBody` and `meanwhile` calls is
+ * tested.
+ */
 export interface Conflicts {
-  /** What has happened before. */
+  /** The calls that set up the initial state. */
   readonly given: readonly Call[];
-  /** What another client changes while a transaction is under way. */
+  /** The changes that another client makes while the transaction is in progress. */
   readonly meanwhile: readonly Call[];
-  /** What the transaction does, and for each call of `meanwhile` `x`: it conflicts, or `.`: it does not. */
+  /** The transaction's calls, each with one mark per `meanwhile` call: `x` for a conflict, `.` for none. */
   readonly inBody: readonly (readonly [call: Call, conflicts: string])[];
 }
 
-/** A place of the object where values of the application are. */
+/** A slot in which the object stores application values, such as a map's keys or a map's values. */
 export interface Holder<O> {
   readonly name: string;
-  /** The change that puts `value` there, in an object that has seen no other. */
+  /** Returns the change that stores `value` in this slot of an empty object. */
   put(value: unknown): Call;
-  /** What is there. `value`: a copy of what was put. */
+  /** Returns the slot's content. `value` is a copy of the value that was stored. */
   found(object: O, value: unknown): unknown;
-  /** The object has no place for such a value: ERR_INVALID_ARGUMENT. */
+  /** Returns true if the object must reject this value with ERR_INVALID_ARGUMENT. */
   refuses?(value: unknown): boolean;
-  /** What is put there is a key, and of a limited size. */
+  /** True if the slot holds keys, whose size is limited. */
   readonly isKey?: true;
 }
 
-/** `O`: the object; `M`: its model. */
+/** The contract of an object of type `O` with a model of type `M`. */
 export interface ObjectContract<O extends object = object, M extends object = object> {
   readonly name: string;
   readonly type: ObjectType<O>;
-  /** As `tango.object` takes them. */
+  /** The options to pass to `tango.object`. */
   readonly options?: unknown;
   /**
-   * The object as if there were one client and no log: methods and properties of the same names that do
-   * and give the same. Its state is in fields that structuredClone copies.
+   * A sequential model without a log. Its methods and properties have the same names, effects and results
+   * as the object's. Its state must be in fields that `structuredClone` copies.
    */
   readonly model: new () => M;
-  /** Everything that calls can tell, as primitives, arrays and plain objects. */
+  /** Returns all observable state as primitives, arrays and plain objects. */
   observe(one: O | M): unknown;
-  /** Of calls that are worth making: with few keys, and many values. */
+  /** Generates calls. Use few keys and many values, so that calls interact and wrong results show. */
   readonly calls: fc.Arbitrary<Call>;
-  /** Whether the call has set a value: that counts as a change although it may have been there before. */
+  /** Returns true if the call set a value. That counts as a change even if the value was the same before. */
   sets?(call: Call, result: unknown): boolean;
-  /** Codes with which calls end as their model does; any other fails the suite. */
+  /** The error codes that both the object and the model may throw. Any other error fails the suite. */
   readonly errors?: readonly string[];
   /**
-   * Calls that the model has and the object has not, made of several of the object's: run as transactions,
-   * they block.
+   * Calls that exist only in the model, implemented here with several synchronous calls on the object. Each
+   * runs as one transaction.
    */
   composed?(object: O): Readonly<Record<string, (...args: never[]) => unknown>>;
   readonly conflicts: readonly Conflicts[];
   readonly holders?: readonly Holder<O>[];
 }
 
-/** What a call that ends with one of the contract's codes has come to. */
+/** The result of a call that threw one of the contract's error codes. */
 interface Failed {
   readonly error: string;
 }
 
-/** Calls of one name: `call('set', key, value)`. */
+/** Generates calls of one method, for example `call('set', key, value)`. */
 export function call(
   method: string,
   ...args: readonly fc.Arbitrary<unknown>[]
@@ -85,7 +88,7 @@ export function call(
   return fc.tuple(fc.constant(method), ...args);
 }
 
-/** One client's object, and how calls are made on it. */
+/** Makes contract calls on one client's view of an object. */
 export class Caller<O extends object> {
   readonly tango: Tango;
   readonly object: O;
@@ -108,7 +111,7 @@ export class Caller<O extends object> {
     return new Caller(contract, tango, object, name);
   }
 
-  /** By the promise of it, where there is one. */
+  /** Makes the call with the async variant, if there is one. */
   call([method, ...args]: Call): Promise<unknown> {
     const { tango, object } = this;
     const composed = this.#composed(method, args);
@@ -118,7 +121,7 @@ export class Caller<O extends object> {
     });
   }
 
-  /** By the twin that blocks, as in the body of a transaction. */
+  /** Makes the call with the `Sync` variant, as a transaction function would. */
   callSync([method, ...args]: Call): unknown {
     const { tango, object } = this;
     const composed = this.#composed(method, args);
@@ -128,7 +131,7 @@ export class Caller<O extends object> {
     });
   }
 
-  /** In one of the ways in which a single call can be made. */
+  /** Makes a single call in the way that `how` specifies. */
   async callAlone(one: Call, how: How): Promise<unknown> {
     if (how === 'transact') return await this.tango.transact(() => this.callSync(one));
     if (how === 'transactSync') return this.tango.transactSync(() => this.callSync(one));
@@ -139,7 +142,10 @@ export class Caller<O extends object> {
     return this.#composed(method, args) !== undefined;
   }
 
-  /** Several of them may be under way at once, and take effect in their order. */
+  /**
+   * Returns true for a change that is not composed. Several can be in flight at once, and they apply in
+   * call order.
+   */
   isPlainChange(one: Call): boolean {
     return this.#isChange(one[0]) && !this.isComposed(one);
   }
@@ -158,7 +164,7 @@ export class Caller<O extends object> {
   }
 }
 
-/** The model of a contract, with a state of its own. */
+/** Makes contract calls on its own instance of the model. */
 export class ModelCaller {
   readonly #contract: ObjectContract;
   readonly #model: object;
@@ -176,7 +182,7 @@ export class ModelCaller {
     return this.#contract.observe(this.#model);
   }
 
-  /** Of all that it holds, whether it can be observed now or tells later. */
+  /** Returns a string that identifies the whole state, including state that only later calls reveal. */
   key(): string {
     return serialize({ ...this.#model }).toString('latin1');
   }
@@ -192,7 +198,7 @@ export class ModelCaller {
   }
 }
 
-/** For checkLinearizability: what threads have called, and what it gave. */
+/** Adapts a contract's model for `checkLinearizability`. */
 export function linearizabilityModel(contract: ObjectContract): Model<ModelCaller, Call> {
   return {
     init: () => new ModelCaller(contract),
@@ -205,12 +211,12 @@ export function linearizabilityModel(contract: ObjectContract): Model<ModelCalle
   };
 }
 
-/** As it looks in a program. */
+/** Formats a call as source code. */
 export function inWords([method, ...args]: Call): string {
   return `${method}(${args.map((one) => inspect(one, { breakLength: Infinity })).join(', ')})`;
 }
 
-/** Throws unless the two are the same. */
+/** Throws unless the two values are deeply equal. */
 export function expectSame(actual: unknown, expected: unknown, what: string): void {
   if (isSame(actual, expected)) return;
   const [is, was] = [actual, expected].map((one) => {
@@ -219,7 +225,7 @@ export function expectSame(actual: unknown, expected: unknown, what: string): vo
   throw new Error(`${what}:\n  is            ${is}\n  was expected  ${was}`);
 }
 
-/** A method or a property; what it gives is taken out of iterators. */
+/** Calls a method or reads a property. An iterator result is converted to an array. */
 function invoke(one: object, method: string, args: readonly unknown[]): unknown {
   if (!(method in one)) throw new Error(`${one.constructor.name} has no ${method}`);
   const member: unknown = Reflect.get(one, method);

@@ -1,4 +1,4 @@
-/** Transactions that overlap, by chance: as if each had run alone at the moment when it was committed. */
+/** Randomly overlapping transactions must behave as if each had run alone at its commit point. */
 import { randomInt } from 'node:crypto';
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -17,12 +17,12 @@ import {
   type ObjectContract,
 } from './object-contract.ts';
 
-/** Sequences for each contract. */
+/** The number of sequences for each contract. */
 const RUNS = amount('RUNS', { short: 5, long: 40 });
 const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CLIENTS = 3;
 
-/** What a client does. The next client does `meanwhile` in the midst of it, before the call of that index. */
+/** One action of a client. The next client performs `meanwhile` just before the call with index `at`. */
 interface Act {
   readonly isTransaction: boolean;
   readonly calls: readonly Call[];
@@ -30,7 +30,7 @@ interface Act {
   readonly meanwhile: readonly Act[];
 }
 
-/** What took effect at once, and what it gave. */
+/** Calls that took effect atomically, and their results. */
 interface Committed {
   readonly calls: readonly Call[];
   readonly results: readonly unknown[];
@@ -89,7 +89,8 @@ class Client {
         results.push(this.#caller.callSync(call));
       }
       if (isFirst && at >= calls.length) this.#let(meanwhile);
-      // A body that changes nothing takes effect at its snapshot. Written blindly, it has no conflict.
+      // A read-only transaction takes effect at its snapshot. This blind write moves that point to the
+      // commit without adding conflicts.
       this.#witness.setSync(0, 0);
     });
     this.#committed.push({ calls, results });
@@ -128,7 +129,7 @@ async function run(
 }
 
 for (const contract of CONTRACTS) {
-  overlap(`transactions that overlap are as if they had not: ${contract.name}`, async () => {
+  overlap(`overlapping transactions are serializable: ${contract.name}`, async () => {
     const tango = await logs.open();
     const clients = [tango, await logs.attach(tango), await logs.attach(tango)];
     const acts = fc.array(actOf(contract.calls, 0), { minLength: 1, maxLength: 4 });

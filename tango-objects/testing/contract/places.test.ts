@@ -1,6 +1,7 @@
 /**
- * The contracts on disk and over etcd, on both links. And in every place, what no model can say: that jobs
- * and permits pass from killed threads to others, and what exports, history and feeds show of that.
+ * Runs the contracts on disk and over etcd, on both links. It also tests, in every storage location, what
+ * the models cannot express: the jobs and permits of killed threads pass to other threads, and exports,
+ * history and feeds reflect that.
  */
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -26,13 +27,16 @@ import { stepsOf, take } from './steps.ts';
 
 const SEED = Number(process.env.SEED ?? 1);
 const RUNS = Number(process.env.RUNS ?? 1);
-/** Every change waits for a disk here. With RUNS=, all objects pass all cases. */
+/**
+ * Every change waits for the disk here, so only a subset runs by default. With `RUNS=` set, all objects run
+ * all cases.
+ */
 const IS_WHOLE = process.env.RUNS !== undefined;
 const OBJECTS = CONTRACTS.filter(({ name }) => IS_WHOLE || /map|jobs|lock/.test(name));
 const CASES = Object.entries(CONTRACT_CASES).filter(
   ([name]) => IS_WHOLE || !/values|conflicts/.test(name),
 );
-/** On each link. */
+/** The number of kills on each link. */
 const KILLS = Number(process.env.KILLS ?? 2);
 const JOBS_A_THREAD = 20;
 const JOBS = 2 * KILLS * JOBS_A_THREAD + 10;
@@ -53,7 +57,10 @@ const places = new Places();
 all.after.each(() => logs.close());
 all.after(() => places.close());
 
-/** A client on each link; over etcd, they belong to two owners, as those of two processes do. */
+/**
+ * Opens one client on each link. Over etcd the clients have separate owners, as if they were in two
+ * processes.
+ */
 async function twoClients(place: string): Promise<Tango[]> {
   const options = await places.newLog(place);
   const tango = await logs.openWithThreads(options);
@@ -63,10 +70,10 @@ async function twoClients(place: string): Promise<Tango[]> {
 }
 
 for (const place of PLACES.slice(1)) {
-  test(`objects keep their contracts ${place}, SEED=${SEED}`, async () => {
+  test(`objects satisfy their contracts ${place}, SEED=${SEED}`, async () => {
     const world = await CaseWorld.open(await places.newLog(place));
     try {
-      // Case by case: the large values come last, and are in no checkpoint.
+      // Iterate over the cases first, so that the large values come last and are not in any checkpoint.
       for (const [name, check] of CASES) {
         for (const contract of OBJECTS) {
           const checked = check(contract, world, { seed: SEED, runs: RUNS, shrinks: false });
@@ -80,7 +87,7 @@ for (const place of PLACES.slice(1)) {
     }
   });
 
-  test(`two clients take turns, and one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
+  test(`two clients alternate while one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
     const clients = await twoClients(place);
     for (const contract of OBJECTS) {
       const { name, options, calls } = contract;
@@ -101,7 +108,7 @@ for (const place of PLACES.slice(1)) {
 }
 
 for (const place of PLACES) {
-  test(`a feed tells the time at which a cleared range was counted, ${place}`, async () => {
+  test(`a feed reports the time at which a cleared range was evaluated, ${place}`, async () => {
     const [tango, other] = await twoClients(place);
     const map = await tango.sortedMap<number, number>('map');
     const before = Date.now();
@@ -116,7 +123,7 @@ for (const place of PLACES) {
     assert.equal([...(await other.sortedMap('map')).keys()], [2, 4]);
   });
 
-  test(`jobs and permits of killed threads pass to others, ${place}, SEED=${SEED}`, async () => {
+  test(`jobs and permits of killed threads pass to other threads, ${place}, SEED=${SEED}`, async () => {
     const clients = await twoClients(place);
     const [tango, other] = clients;
     const [jobs, tokens] = [await tango.jobs('jobs'), await tango.map<string, number[]>('tokens')];
@@ -160,7 +167,10 @@ for (const place of PLACES) {
   });
 }
 
-/** Resolves to the job that each thread had, and a position at which it had it. */
+/**
+ * Starts and kills workers. Resolves to the job that each worker held and a position at which it held the
+ * job.
+ */
 async function killHolders(tango: Tango, seat: number, keys: readonly string[]) {
   const kept: { key: string; position: number }[] = [];
   for (let i = 0; i < KILLS; i++) {
@@ -175,7 +185,7 @@ async function killHolders(tango: Tango, seat: number, keys: readonly string[]) 
     try {
       const [key] = await within(WAIT_MS_MAX, 'a job and a permit', once(worker, 'message'));
       kept.push({ key, position: await tango.sync() });
-      // The next thread begins from this checkpoint.
+      // The next thread starts from this checkpoint.
       const [lines, objects] = await Promise.all([
         exportOf(tango),
         tango.objects(),

@@ -1,4 +1,4 @@
-/** Where a log may be kept, and the options that open a new one there. */
+/** The storage locations of a log, and the options that open a new log in each. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ export class Places {
     return join(this.#folder, `log${++this.#logs}`);
   }
 
-  /** AFTER the logs are closed. */
+  /** Call this AFTER the logs are closed. */
   async close(): Promise<void> {
     await this.#etcd?.stop();
     if (this.#folder !== undefined) rmSync(this.#folder, { recursive: true });

@@ -1,4 +1,4 @@
-/** What a queue does: producers do not conflict, consumers do over what stands in front. */
+/** The queue's contract. Producers do not conflict; consumers conflict over the head of the queue. */
 import fc from 'fast-check';
 import { TangoQueue } from '../../queue/tango-queue.ts';
 import { call, type ObjectContract } from './object-contract.ts';
@@ -99,7 +99,7 @@ export const queueContract: ObjectContract<TangoQueue, QueueModel> = {
         [['clear'], '...'],
       ],
     },
-    // Where nothing stands in front, producers matter.
+    // If the queue is empty, consumers conflict with producers.
     {
       given: [['push', 1], ['shift']],
       meanwhile: [['push', 9], ['shift'], ['clear']],

@@ -1,4 +1,4 @@
-/** Ranges of a map's keys or of an index, made from a list. */
+/** An array-based model of range queries over a map's keys or an index. */
 import fc from 'fast-check';
 
 export type Entry = [key: unknown, value: unknown];
@@ -11,13 +11,18 @@ export interface Range extends Partial<Record<'gte' | 'gt' | 'lte' | 'lt', Bound
   readonly limit?: number;
 }
 
-/** Numbers stand before strings. */
+/** Numbers sort before strings. */
 export function isBelow(one: unknown, other: unknown): boolean {
   if (typeof one !== typeof other) return typeof one === 'number';
   return (one as Bound) < (other as Bound);
 }
 
-/** `rows`: in the order of the map, each with what bounds are compared with. `from`: of a seek. */
+/**
+ * Returns the entries in a range.
+ *
+ * @param rows The entries in map order, each with the value that the bounds are compared with.
+ * @param from The target of a seek.
+ */
 export function rangeOf(rows: [unknown, Entry][], range: Range, from?: Bound): Entry[] {
   const { gte, gt, lte, lt, prefix, reverse, offset, limit } = range;
   const found = rows
@@ -34,7 +39,7 @@ export function rangeOf(rows: [unknown, Entry][], range: Range, from?: Bound): E
   return (reverse ? found.reverse() : found).slice(from === undefined ? offset : 0).slice(0, limit);
 }
 
-/** With few options each: with many, most ranges would be empty. */
+/** Generates ranges with only a few options each, because most ranges with many options are empty. */
 export function ranges(bound: fc.Arbitrary<Bound>): fc.Arbitrary<Range> {
   const some = { requiredKeys: [], noNullPrototype: true };
   const reverse = fc.boolean();

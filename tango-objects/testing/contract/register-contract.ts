@@ -1,4 +1,4 @@
-/** What a register does: each call is of the whole of it. */
+/** The register's contract. Every call reads or writes the whole register. */
 import fc from 'fast-check';
 import { isSame } from '../../base/same-value.ts';
 import { TangoRegister } from '../../register/tango-register.ts';

@@ -1,4 +1,4 @@
-/** What a set does: members conflict one by one, `size` and iteration with every member. */
+/** The set's contract. Conflicts are detected per member; `size` and iteration conflict with every member. */
 import fc from 'fast-check';
 import { TangoSet } from '../../set/tango-set.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -1,4 +1,4 @@
-/** What a sorted map does: as a map, in the order of its keys; ranges conflict with every change. */
+/** The sorted map's contract: the map contract in key order. Range reads conflict with every change. */
 import fc from 'fast-check';
 import { TangoSortedMap } from '../../map/tango-sorted-map.ts';
 import {

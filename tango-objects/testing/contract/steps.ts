@@ -1,4 +1,6 @@
-/** Calls by chance, alone and in transactions, on an object and on its model: both give the same. */
+/**
+ * Runs random calls, standalone and in transactions, on an object and its model, and compares the results.
+ */
 import fc from 'fast-check';
 import {
   type Call,
@@ -12,7 +14,7 @@ import {
 export interface Step {
   readonly how: How;
   readonly calls: readonly Call[];
-  /** In a transaction: where a nested call begins, which ends with the last of the calls. */
+  /** In a transaction, the calls from this index onwards run in a nested transaction. */
   readonly nestedFrom: number;
   readonly end: 'returns' | 'nested throws' | 'throws';
 }
@@ -33,7 +35,7 @@ export function stepsOf(calls: fc.Arbitrary<Call>, maxLength: number): fc.Arbitr
   return fc.array(step, { minLength: 1, maxLength, size: 'max' });
 }
 
-/** Resolves to the model as it is afterwards. Throws where a call gives another thing than the model's. */
+/** Runs a step and resolves to the updated model. Throws if a call's result differs from the model's. */
 export async function take<O extends object>(
   caller: Caller<O>,
   model: ModelCaller,
@@ -42,7 +44,7 @@ export async function take<O extends object>(
   const { how, calls } = step;
   if (how === 'transact' || how === 'transactSync') return await transact(caller, model, step);
   if (how === 'turn') {
-    // What is read now does not see what is under way.
+    // Run only the changes, because a read would not see the changes that are still in flight.
     const changes = calls.filter((one) => caller.isPlainChange(one));
     const results = await Promise.all(changes.map((one) => caller.call(one)));
     for (const [i, one] of changes.entries()) expectResult(one, results[i], model);
@@ -76,7 +78,10 @@ async function transact<O extends object>(
   return end === 'throws' ? model : after;
 }
 
-/** The model as it is if the body returns. After each call the body sees the object as the model is. */
+/**
+ * Runs the transaction function, comparing object and model after each call. Returns the model as it is if
+ * the transaction commits.
+ */
 function inBody<O extends object>(
   caller: Caller<O>,
   model: ModelCaller,

@@ -1,4 +1,4 @@
-/** What an object holds for the application comes back as it went in, or is refused. */
+/** Checks that an object either returns an application value unchanged or rejects it. */
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
@@ -6,7 +6,7 @@ import { codeOf } from '../support/opened-logs.ts';
 import type { CaseWorld } from './case-world.ts';
 import { Caller, expectSame, type Holder, type ObjectContract } from './object-contract.ts';
 
-/** Made anew each time: what is compared is no copy of what is held. */
+/** Factories, so that the expected value is independent of the stored value. */
 const VALUES: readonly (() => unknown)[] = [
   () => null,
   () => undefined,
@@ -37,7 +37,7 @@ const VALUES: readonly (() => unknown)[] = [
   () => 'half a pair: \ud800',
 ];
 
-/** What is taken for another value that holds the same. */
+/** Values that are read back as an equivalent but different value. */
 const TAKEN_FOR: readonly (readonly [make: () => unknown, expected: () => unknown])[] = [
   [() => Object.assign(Object.create(null), { a: 1 }), () => ({ a: 1 })],
   [
@@ -93,7 +93,7 @@ export async function keepsValues(contract: ObjectContract, world: CaseWorld): P
   for (const holder of contract.holders ?? []) {
     for (const make of VALUES) await put(holder, make);
     for (const [make, expected] of TAKEN_FOR) await put(holder, make, expected);
-    // As a Map has it.
+    // As in a `Map`, the key -0 becomes 0.
     await put(
       holder,
       () => -0,
@@ -106,7 +106,7 @@ export async function keepsValues(contract: ObjectContract, world: CaseWorld): P
   });
 }
 
-/** As far as it can be changed: a caller that reads does so by mistake. */
+/** Mutates a value wherever possible, as a careless reader might. */
 function changeInPlace(value: unknown): void {
   if (typeof value !== 'object' || value === null) return;
   if (value instanceof Map) for (const one of [...value].flat()) changeInPlace(one);
@@ -152,12 +152,12 @@ export async function takesLargeValues(contract: ObjectContract, world: CaseWorl
   }
 }
 
-/** Errors of the object's own may have the same codes. */
+/** Returns the contract without its expected error codes, which could otherwise mask a rejected value. */
 function strict(contract: ObjectContract): ObjectContract {
   return { ...contract, errors: [] };
 }
 
-/** By each way to make the change; nothing of it is in the log. */
+/** Checks that the async, synchronous and transactional forms of the change all reject the value. */
 async function expectRefused(
   caller: Caller<object>,
   holder: Holder<object>,

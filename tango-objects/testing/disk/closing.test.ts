@@ -1,4 +1,4 @@
-/** close() of a log on disk makes every acknowledged change durable, or rejects. */
+/** `close()` on an on-disk log must make every acknowledged change durable, or reject. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ import { chosen } from '../support/chosen-cases.ts';
 import { codeOf, viewsOf } from '../support/opened-logs.ts';
 
 const CHANGES = 100;
-/** Longer than the other actor threads get to stop. */
+/** Longer than the time that the other actor threads get to stop. */
 const SLOW_SYNC_MS = 2500;
 
 const closing = chosen(suite('closing a log on disk'));
@@ -41,7 +41,10 @@ async function storedChanges(): Promise<number> {
   return (await tango.map('orders')).size;
 }
 
-/** Takes the file's write lock in the owner's name, so that nothing is written until it is released. */
+/**
+ * Acquires the file's write lock as the owner, so that nothing is written. Resolves to a function that
+ * releases it.
+ */
 async function blockWrites(tango: Tango): Promise<(next?: number) => void> {
   const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
   const owner = threads.incarnation(sizes.actorThreads);
@@ -49,7 +52,7 @@ async function blockWrites(tango: Tango): Promise<(next?: number) => void> {
   return (next = Pen.FREE) => void journalPen.pass(owner, next);
 }
 
-closing('waits for a disk that takes seconds', async () => {
+closing('close() waits for a disk that takes seconds', async () => {
   const tango = await openLater();
   const release = await blockWrites(tango);
   await write(tango);
@@ -61,7 +64,7 @@ closing('waits for a disk that takes seconds', async () => {
 });
 
 for (const timeoutMs of [0, undefined]) {
-  closing(`drain() of jobs waits for the disk too: timeoutMs=${timeoutMs}`, async () => {
+  closing(`jobs.drain() waits for the disk: timeoutMs=${timeoutMs}`, async () => {
     await using tango = await openLater();
     const jobs = await tango.jobs('jobs');
     await jobs.add('x');
@@ -80,7 +83,7 @@ for (const timeoutMs of [0, undefined]) {
   });
 }
 
-closing('waits for the replacement of a journal that has just died', async () => {
+closing('close() waits for the replacement of a journal that has just died', async () => {
   const tango = await openLater();
   await tango.kill('journal');
   await write(tango);
@@ -88,7 +91,7 @@ closing('waits for the replacement of a journal that has just died', async () =>
   assert.is(await storedChanges(), CHANGES);
 });
 
-closing('does not succeed with less if the journal dies meanwhile', async () => {
+closing('close() flushes everything or rejects if the journal dies meanwhile', async () => {
   const tango = await openLater();
   const release = await blockWrites(tango);
   await write(tango);
@@ -120,14 +123,14 @@ async function leaveHole(tango: Tango) {
   return { sealHead: () => slots.seal(map.epoch), assertFilled };
 }
 
-closing('decides an unfinished append, so that its writer cannot succeed afterwards', async () => {
+closing('close() fills an unfinished append, so that its writer cannot succeed afterwards', async () => {
   const tango = await openLater();
   const { assertFilled } = await leaveHole(tango);
   await tango.close();
   assertFilled();
 });
 
-closing('decides an unfinished append during a reconfiguration, too', async () => {
+closing('close() fills an unfinished append during a reconfiguration', async () => {
   const tango = await openLater();
   const { sealHead, assertFilled } = await leaveHole(tango);
   sealHead();
@@ -136,7 +139,7 @@ closing('decides an unfinished append during a reconfiguration, too', async () =
 });
 
 closing(
-  'stops no other thread before the journal: an exit makes the monitor seal the log',
+  'close() stops the journal first, because any other exit makes the monitor seal the log',
   async () => {
     const tango = await openLater();
     const { threads, sizes, sequencer } = new LogMemory(tango.handle.buffers);
@@ -154,7 +157,7 @@ closing(
   },
 );
 
-closing('of an attached thread waits for its changes', async () => {
+closing('close() of an attached thread waits until its changes are durable', async () => {
   await using tango = await openLater();
   const other = await attach(tango.handle);
   const release = await blockWrites(tango);
@@ -167,7 +170,7 @@ closing('of an attached thread waits for its changes', async () => {
   assert.ok((await markAtClose) >= tail, 'the changes are durable');
 });
 
-closing('of an attached thread rejects if the disk fails, and leaves all the same', async () => {
+closing('close() of an attached thread rejects if the disk fails, but still detaches', async () => {
   const tango = await openLater();
   const [writer, reader] = [await attach(tango.handle), await attach(tango.handle)];
   const release = await blockWrites(tango);
@@ -179,7 +182,7 @@ closing('of an attached thread rejects if the disk fails, and leaves all the sam
   assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
 });
 
-closing('of all threads at once succeeds', async () => {
+closing('concurrent close() calls in all threads succeed', async () => {
   const tango = await openLater();
   const other = await attach(tango.handle);
   await write(other);

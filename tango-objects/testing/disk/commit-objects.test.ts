@@ -70,7 +70,7 @@ const logs = new OpenedLogs({ logBytes: 2 ** 22, entryBytesMax: 4096 });
 
 commitObjects.after(() => logs.close());
 
-/** Runs a call that appends, and checks that the entry is durable as soon as the call has ended. */
+/** Runs a call that appends, and checks that the entry is durable as soon as the call completes. */
 async function durably<T>(tango: Tango, what: string, call: () => T): Promise<Awaited<T>> {
   const { sequencer } = new LogMemory(tango.handle.buffers);
   const position = tango.log.tailSync();
@@ -80,7 +80,7 @@ async function durably<T>(tango: Tango, what: string, call: () => T): Promise<Aw
 }
 
 for (const link of LINKS) {
-  commitObjects(`are created, changed and dropped durably, ${link}`, async () => {
+  commitObjects(`objects are created, changed and dropped durably, ${link}`, async () => {
     const tango = await logs.openKept('later', { link });
     for (const [index, [open, calls]] of OBJECTS.entries()) {
       for (const suffix of ['', 'Sync']) {
@@ -96,7 +96,7 @@ for (const link of LINKS) {
     }
   });
 
-  commitObjects(`so are ledgers, locks and moved nodes, ${link}`, async () => {
+  commitObjects(`ledgers, locks and moved nodes are changed durably, ${link}`, async () => {
     const tango = await logs.openKept('later', { link });
     const ledgers = await tango.ledgers('ledgers', COMMIT);
     const ledger = await durably(tango, 'create', () => ledgers.create());

@@ -1,4 +1,4 @@
-/** A log that is kept on disk: what one life has told is there in the next one. */
+/** Tests on-disk logs: everything acknowledged in one run must be present in the next run. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -40,15 +40,19 @@ async function openIt(options: Parameters<typeof open>[0] = {}): Promise<Tango> 
 const DEADLINE_MS = 30_000;
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-// FIRST those that start a process: Linux refuses that to one with much memory, and logs are freed late.
-/** Changes more than the disk takes at once, waits for none of it there, and has nothing else to do. */
+// Tests that spawn a process come FIRST: Linux may fail to fork a process that uses much memory, and logs
+// are freed late.
+/**
+ * A program that makes more changes than one flush covers and then exits without awaiting them or closing
+ * the log.
+ */
 const UNCLOSED = `const { open } = await import(process.argv[1]);
   const tango = await open({ directory: process.argv[2], durability: 'later', logBytes: 2 ** 23 });
   const map = await tango.map('numbers');
   process.once('beforeExit', () => void map.set('last', 'made at the end'));
   for (let i = 0; i < 50; i++) void map.set(i, 'x'.repeat(50_000));`;
 
-inLongRun(keptLog)('opens on a full disk, even if it has to make room', async () => {
+inLongRun(keptLog)('opens on a full disk, even if it has to free space', async () => {
   const first = await openIt({ logBytes: 2 ** 20 });
   const map = await first.map<string, unknown>('numbers');
   await map.set('one', 1);
@@ -56,7 +60,7 @@ inLongRun(keptLog)('opens on a full disk, even if it has to make room', async ()
   const { slots } = new LogMemory(first.handle.buffers).unit(0);
   await first.close();
   losePositions(Math.floor(slots.count * 0.6));
-  // For this program the file must not grow any more.
+  // Limit the child process to the file's current size.
   const blocks = Math.ceil(statSync(join(directory, 'log')).size / 1024);
   const program = `
     const { open } = await import('${new URL(`../../../index${extname(import.meta.url)}`, import.meta.url)}');
@@ -72,7 +76,7 @@ inLongRun(keptLog)('opens on a full disk, even if it has to make room', async ()
   assert.is(stdout, '1 ERR_DISK_FULL\n');
 });
 
-keptLog("has all that a program changed that just ends, with durability 'later'", async () => {
+keptLog("persists all changes of a program that exits without close(), with durability 'later'", async () => {
   const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
   const args = ['--input-type=module', '-e', UNCLOSED, href, directory];
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
@@ -82,7 +86,7 @@ keptLog("has all that a program changed that just ends, with durability 'later'"
   assert.is(map.get('last'), 'made at the end');
 });
 
-keptLog('has its entries at the same positions, and no more than it had', async () => {
+keptLog('restores entries at the same positions and preserves trims', async () => {
   const first = await openIt();
   assert.equal(readdirSync(directory).sort(), ['lock', 'log']);
   const told = [];
@@ -100,12 +104,12 @@ keptLog('has its entries at the same positions, and no more than it had', async 
   assert.ok((await log.append(bytes('d'))) > told[3]);
 });
 
-inLongRun(keptLog)('shows in its first reads nothing that an earlier process held', async () => {
+inLongRun(keptLog)('does not show the locks or ephemeral nodes of an earlier process, even in the first read', async () => {
   const tango = await openIt();
   const namespace = await tango.namespace('n');
   await namespace.create('/leader', 'me', { ephemeral: true });
   const hold = await (await tango.lock('l')).acquire();
-  // What a process that is killed leaves is the same.
+  // A backup has the same content as the store of a killed process.
   const copy = join(directory, 'copy');
   await tango.backup(copy);
   const next = await openIt({ directory: copy });
@@ -115,7 +119,7 @@ inLongRun(keptLog)('shows in its first reads nothing that an earlier process hel
 });
 
 for (const isSync of [true, false]) {
-  inLongRun(keptLog)(`stays trimmed: ${isSync ? 'blocking' : 'promises'}`, async () => {
+  inLongRun(keptLog)(`trims persist across a reopen: ${isSync ? 'sync' : 'async'}`, async () => {
     const tango = await openIt();
     const { log } = tango;
     for (let i = 0; i < 10; i++) await log.append(bytes(`${i}`));
@@ -136,7 +140,7 @@ for (const isSync of [true, false]) {
   });
 }
 
-inLongRun(keptLog)('does not lose what objects need', async () => {
+inLongRun(keptLog)('rejects a trim of entries that objects need', async () => {
   const tango = await openIt();
   const map = await tango.map<string, number>('numbers');
   await map.set('one', 1);
@@ -147,7 +151,7 @@ inLongRun(keptLog)('does not lose what objects need', async () => {
   assert.is(again.get('one'), 1);
 });
 
-inLongRun(keptLog)('goes on when its thread dies while others wait for it', async () => {
+inLongRun(keptLog)('continues when the journal thread dies while callers wait for it', async () => {
   const tango = await openIt();
   const map = await tango.map<number, number>('numbers');
   const told: Promise<unknown>[] = [];
@@ -163,7 +167,7 @@ inLongRun(keptLog)('goes on when its thread dies while others wait for it', asyn
 });
 
 inLongRun(keptLog)(
-  'does not block for ever if its thread can only start once the owner does not block',
+  'does not deadlock if the owner blocks while the journal thread needs a restart',
   async () => {
     const tango = await openIt();
     const map = await tango.map<number, number>('numbers');
@@ -176,7 +180,7 @@ inLongRun(keptLog)(
 );
 
 inLongRun(keptLog)(
-  'refuses at once what waits for a journal that waits for the caller',
+  'throws immediately if a call would wait for a journal that only the caller can restart',
   async () => {
     const tango = await openIt({ durability: 'later' });
     const map = await tango.map<string, number>('numbers');
@@ -191,7 +195,7 @@ inLongRun(keptLog)(
   },
 );
 
-inLongRun(keptLog)('does not let a blocking trim wait for the journal in vain', async () => {
+inLongRun(keptLog)('a synchronous trim throws instead of waiting for a dead journal', async () => {
   const tango = await openIt({ durability: 'later' });
   await tango.kill('journal');
   const position = tango.log.appendSync(bytes('one'));
@@ -200,7 +204,7 @@ inLongRun(keptLog)('does not let a blocking trim wait for the journal in vain', 
   assert.is((await tango.log.read(position)).kind, 'trimmed');
 });
 
-inLongRun(keptLog)('ends for a thread that blocks, though its journal has died', async () => {
+inLongRun(keptLog)('close() ends a blocked call in another thread even if the journal has died', async () => {
   const tango = await openIt();
   const worker = await AttachedWorker.start(tango.handle);
   const load = worker.call('loadSync', 8);
@@ -210,7 +214,7 @@ inLongRun(keptLog)('ends for a thread that blocks, though its journal has died',
   await worker.terminate();
 });
 
-inLongRun(keptLog)('may be closed while a backup begins, and waits for it', async () => {
+inLongRun(keptLog)('close() waits for a backup that is just starting', async () => {
   const tango = await openIt();
   const ended = codeOf(() => tango.backup(join(directory, 'copy')));
   await tango.close();
@@ -218,7 +222,7 @@ inLongRun(keptLog)('may be closed while a backup begins, and waits for it', asyn
   assert.equal(readdirSync(join(directory, 'copy')), ['log']);
 });
 
-inLongRun(keptLog)('stays where it was opened, wherever the process goes', async () => {
+inLongRun(keptLog)('keeps its directory when the working directory changes', async () => {
   const before = process.cwd();
   process.chdir(directory);
   try {
@@ -232,21 +236,21 @@ inLongRun(keptLog)('stays where it was opened, wherever the process goes', async
   }
 });
 
-keptLog('tells results in the order of the calls', async () => {
+keptLog('resolves calls in call order', async () => {
   const map = await (await openIt()).map<number, number>('numbers');
   const ended: number[] = [];
   const changes: Promise<unknown>[] = [];
   for (let i = 0; i < 500; i++) {
     changes.push(map.set(i, i).then(() => ended.push(i)));
     if (i % 7 === 0) await null;
-    // The disk catches up at any moment.
+    // Let the disk catch up at varying moments.
     if (i % 50 === 0) await changes[i >> 1];
   }
   await Promise.all(changes);
   assert.equal(ended, [...changes.keys()]);
 });
 
-inLongRun(keptLog)('says how the disk does', async () => {
+inLongRun(keptLog)('reports disk statistics', async () => {
   const tango = await openIt();
   const sizeOfFile = () => statSync(join(directory, 'log')).size;
   assert.is(told(tango).recovered?.positions, 0);
@@ -285,7 +289,10 @@ for (const isKept of someOf([true, false], 1)) {
   });
 }
 
-/** As if many processes had been killed, one after the other: each may have been granted positions. */
+/**
+ * Simulates a series of killed processes, each of which may have been granted positions that it never
+ * wrote.
+ */
 function losePositions(count: number): void {
   const { file, shape } = openStore(new DiskFolder(directory)) as StoreFile;
   const { end, threads } = new JournalReader(file, 'log', shape).read();
@@ -296,7 +303,7 @@ function losePositions(count: number): void {
   file.close();
 }
 
-inLongRun(keptLog)('has room, however often its process was killed', async () => {
+inLongRun(keptLog)('has free space regardless of how often its process was killed', async () => {
   const first = await openIt({ logBytes: 2 ** 20 });
   await (await first.map<string, number>('numbers')).set('one', 1);
   const { slots } = new LogMemory(first.handle.buffers).unit(0);
@@ -310,7 +317,7 @@ inLongRun(keptLog)('has room, however often its process was killed', async () =>
 });
 
 for (const durability of someOf(['later', 'commit'] as const, 1)) {
-  inLongRun(keptLog)(`is closed once it is flushed and copied: ${durability}`, async () => {
+  inLongRun(keptLog)(`close() waits for a pending flush and backup: ${durability}`, async () => {
     const tango = await openIt({ durability });
     const map = await tango.map<string, number>('numbers');
     await map.set('one', 1);
@@ -323,7 +330,7 @@ for (const durability of someOf(['later', 'commit'] as const, 1)) {
   });
 }
 
-keptLog('refuses what would end badly', async () => {
+keptLog('rejects unsafe trims, reconfigurations and backups', async () => {
   const tango = await openIt();
   await (await tango.map<string, number>('numbers')).set('one', 1);
   const withoutObjects = () => tango.log.trimPrefixSync(tango.log.tailSync());
@@ -334,12 +341,12 @@ keptLog('refuses what would end badly', async () => {
   assert.is(await codeOf(() => tango.backup('')), 'ERR_INVALID_ARGUMENT');
 });
 
-inLongRun(keptLog)('grows with its options, and refuses what its entries do not fit', async () => {
+inLongRun(keptLog)('can be reopened with larger sizes, and rejects options that do not fit its entries', async () => {
   const first = await openIt({ logBytes: 2 ** 20, entryBytesMax: 1000 });
   const position = await first.log.append(bytes('small'));
   const entries = Array.from({ length: 300 }, () => first.log.append(new Uint8Array(900)));
   const filling = (await Promise.all(entries)).sort((a, b) => a - b);
-  // In several segments, some long after their entry and some right behind it.
+  // Spread the trims over several segments, some far from their entry and some right after it.
   const trimmed = filling.filter((_, i) => i % 7 === 0);
   await Promise.all(trimmed.map((at) => first.log.trim(at)));
   const last = await first.log.append(bytes('trimmed'));

@@ -1,7 +1,4 @@
-/**
- * What a thread is told of a log on disk depends on nothing that the disk does not have
- * (protocol.md#durable).
- */
+/** A result from an on-disk log must depend only on durable data (protocol.md#durable). */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +24,7 @@ keptResults.after(async () => {
   rmSync(directory, { recursive: true });
 });
 
-keptResults('a lock has its next holder once the disk has its release', async () => {
+keptResults('a lock passes to the next holder only after the release is durable', async () => {
   const tango = await logs.openWithThreads({ directory, logBytes: 2 ** 20, entryBytesMax: 4096 });
   const [first, second] = [await tango.lock('l'), await (await logs.attach(tango)).lock('l')];
   const { sequencer } = new LogMemory(tango.handle.buffers);
@@ -45,7 +42,7 @@ keptResults('a lock has its next holder once the disk has its release', async ()
   }
 });
 
-inLongRun(keptResults)('until() ends once the disk has what it has found', async () => {
+inLongRun(keptResults)('until() resolves only after the data that it found is durable', async () => {
   const options = { directory: join(directory, 'until'), logBytes: 2 ** 20, entryBytesMax: 4096 };
   const tango = await logs.openWithThreads(options);
   const other = await logs.attach(tango);
@@ -66,11 +63,11 @@ const LATER = { durability: 'later' } as const;
 const COMMIT = { durability: 'commit' } as const;
 const SMALL = { logBytes: 2 ** 24, entryBytesMax: 4096 };
 
-/** Nothing gets to the disk while `calls` runs: this thread has the pen. */
+/** Holds the write lock while `calls` runs, so that nothing reaches the disk. */
 async function withoutDisk<T>(tango: Tango, calls: () => Promise<T>): Promise<T> {
   const { journalPen, threads, sizes } = new LogMemory(tango.handle.buffers);
   const owner = threads.incarnation(sizes.actorThreads);
-  await until('the pen is free', () => journalPen.pass(Pen.FREE, owner));
+  await until('the write lock is free', () => journalPen.pass(Pen.FREE, owner));
   try {
     return await within(DEADLINE_MS, 'calls that need no disk', calls());
   } finally {
@@ -79,7 +76,7 @@ async function withoutDisk<T>(tango: Tango, calls: () => Promise<T>): Promise<T>
 }
 
 for (const link of LINKS) {
-  keptResults(`no kind of object waits for the disk if it is opened so, ${link}`, async () => {
+  keptResults(`no object opened with 'later' waits for the disk, ${link}`, async () => {
     const tango = await logs.openWithThreads({ ...SMALL, link, directory: join(directory, link) });
     const [map, sorted, inLog, counter, register, set, list, queue, jobs, nodes, ledgers, lock] =
       await Promise.all([
@@ -111,12 +108,12 @@ for (const link of LINKS) {
       await hold.release();
       (await next).releaseSync();
     });
-    await until('the disk follows by itself', () => tango.stats().disk?.behind === 0);
+    await until('the background flush', () => tango.stats().disk?.behind === 0);
   });
 }
 
 for (const durability of ['commit', 'later'] as const) {
-  keptResults(`objects and calls decide what waits, in a '${durability}' log`, async () => {
+  keptResults(`object and call options determine what waits for the disk in a '${durability}' log`, async () => {
     const options = { ...SMALL, durability, directory: join(directory, durability) };
     const tango = await logs.openWithThreads(options);
     const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
@@ -177,7 +174,7 @@ keptResults("watches, exports and backups wait for the disk, also in a 'later' l
   await within(DEADLINE_MS, 'the results', Promise.all(all));
 });
 
-keptResults('an export and a backup rescue what a failed disk lacks', async () => {
+keptResults('an export and a backup recover changes that a failed disk did not store', async () => {
   const tango = await open({ ...SMALL, ...LATER, directory: join(directory, 'failed') });
   const map = await tango.map('map');
   const { journalPen } = new LogMemory(tango.handle.buffers);
@@ -194,7 +191,7 @@ keptResults('an export and a backup rescue what a failed disk lacks', async () =
   assert.is((await (await logs.openWithThreads(copy)).map('map')).get('last'), 'rescued');
 });
 
-keptResults('a durability that does not exist is refused, and no object is made', async () => {
+keptResults('rejects an unknown durability and creates no object', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20 });
   const never = { durability: 'never' } as never;
   for (const kind of ['map', 'sortedMap', 'counter', 'jobs', 'lock'] as const) {
@@ -205,7 +202,7 @@ keptResults('a durability that does not exist is refused, and no object is made'
   assert.is(await (await tango.counter('x', COMMIT)).add(1), 1, 'in memory it changes nothing');
 });
 
-keptResults('a caller writes the file itself, and the next process finds that', async () => {
+keptResults('a caller can write the file directly, and the next process finds the change', async () => {
   const options = { ...SMALL, directory: join(directory, 'own') };
   const tango = await logs.openWithThreads(options);
   const counter = await tango.counter('c');
@@ -217,9 +214,9 @@ keptResults('a caller writes the file itself, and the next process finds that', 
     assert.is(sequencer.durableMark(), tango.log.tailSync());
     return wasOffered && tango.stats().thread.received === received;
   });
-  await until('the pen is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
+  await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
   const sum = counter.addSync(1);
-  await until('the pen is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
+  await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
   assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
   await tango.close();
   assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);

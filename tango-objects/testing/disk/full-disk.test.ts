@@ -1,4 +1,6 @@
-/** A store on a disk with little space: growth is refused, reads and deletions work, and the file shrinks. */
+/**
+ * Tests a store on a nearly full disk: growth is rejected, reads and deletions work, and the file shrinks.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,7 +67,10 @@ for (const [what, removal] of Object.entries(REMOVALS)) {
 
 const LONG_KEY = `const keyOf = (i) => String(i).padEnd(500, 'k');`;
 
-/** Returns a store with `count` keys, and the size of its file: a limit that leaves the disk no free byte. */
+/**
+ * Returns a store with `count` keys and its file size. Used as a limit, that size leaves no free byte on
+ * the disk.
+ */
 function storeOnFullDisk(count: number, durability: 'commit' | 'later') {
   const store = mkdtempSync(join(directory, 'taken-'));
   const program = `${OPEN}${LONG_KEY}
@@ -91,7 +96,7 @@ for (const durability of ['commit', 'later'] as const) {
   });
 }
 
-inLongRun(fullDisk)('starts no checkpoint on a full disk that would fit only just', () => {
+inLongRun(fullDisk)('starts no checkpoint on a full disk if it would barely fit', () => {
   // Dropping the history frees less than a checkpoint needs. Each deletion brings the two closer.
   const { store, kibibytes } = storeOnFullDisk(5000, 'later');
   const program = `${OPEN}
@@ -120,7 +125,7 @@ inLongRun(fullDisk)('accepts clear() once deletions have used up the reserve, an
   assert.is(runLimited(program, store, size / 1024), 'ERR_DISK_FULL\n');
 });
 
-/** A closed store in which 800 keys were written ten times. */
+/** Creates a closed store in which 800 keys were each written ten times. */
 async function storeWithHistory() {
   const store = mkdtempSync(join(directory, 'history-'));
   const tango = await logs.openWithThreads({ directory: store });
@@ -163,8 +168,8 @@ inLongRun(fullDisk)('shrinks the file at close after an open with historyBytes: 
 });
 
 /**
- * Overwrites 100 keys with three times the disk's size, and then adds keys until one is refused. It reads
- * while changes wait. At the end another client opens the map.
+ * A program that overwrites 100 keys with three times the disk's size, then adds keys until a change is
+ * rejected. It reads while changes are pending. Finally another client opens the map.
  */
 const PROGRAM = `const { attach, open } = await import(process.argv[1]);
   const tango = await open({ directory: process.argv[2], logBytes: 2 ** 22 });
@@ -185,11 +190,11 @@ const PROGRAM = `const { attach, open } = await import(process.argv[1]);
   process.exit();`;
 
 inLongRun(fullDisk)(
-  'accepts overwrites, refuses growth and serves reads on a small disk',
+  'accepts overwrites, rejects growth and serves reads on a small disk',
   async () => {
-    // No file gets larger than 2.75 MiB.
+    // Limit the file size to 2.75 MiB.
     assert.is(runLimited(PROGRAM, directory, 2816), 'ERR_DISK_FULL true 4000 4000\n');
-    // There is room again.
+    // This process has no file size limit.
     const map = await (await logs.openWithThreads({ directory })).map<number, string>('m');
     for (let i = 0; i < 1000; i++) await map.set(i % 100, 'y'.repeat(4000));
     assert.is(map.get(0), 'y'.repeat(4000));

@@ -1,4 +1,6 @@
-/** A refused open leaves every byte of a store as it was, and no smaller size is ever remembered. */
+/**
+ * A rejected `open()` must leave every byte of a store unchanged, and a store never records a smaller size.
+ */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -53,7 +55,7 @@ function openWith(options: OpenOptions): Promise<Tango> {
   return open({ directory, ...options });
 }
 
-/** Fails at the last step of an open, when its threads run. */
+/** Fails in the last step of `open()`, when the threads are already running. */
 class RefusedTango extends Tango {
   constructor(parts: TangoParts) {
     super(parts);
@@ -144,14 +146,14 @@ for (const [reason, { code, prepare, open }] of Object.entries(REFUSALS)) {
   });
 }
 
-refusedOpen('makes no store in an empty directory', async () => {
+refusedOpen('creates no store in an empty directory', async () => {
   rmSync(join(directory, 'log'));
   const signal = abortedAtNextThread();
   assert.is(await codeOf(() => openWith({ ...MADE, signal })), 'ERR_ABORTED');
   assert.equal(readdirSync(directory), []);
 });
 
-refusedOpen('an open that succeeds upgrades the format, and a backup has it', async () => {
+refusedOpen('a successful open upgrades the format, and backups use the new format', async () => {
   const tango = await openWith({});
   assert.is(formatIn(directory), FORMAT, 'earlier versions refuse it');
   await tango.backup(join(folder, 'backup'));
@@ -168,7 +170,7 @@ async function sizesAfter(options: OpenOptions): Promise<OpenOptions> {
   return { logBytes, entryBytesMax, storageUnits, replicas };
 }
 
-refusedOpen('larger sizes are remembered, and smaller ones beside them are not', async () => {
+refusedOpen('records larger sizes and ignores smaller sizes in the same open', async () => {
   const smaller = { logBytes: 15 * MIB, storageUnits: 1, replicas: 1 };
   assert.equal(await sizesAfter({ ...smaller, ...LARGER }), { ...MADE, ...LARGER });
   const wider = { ...MADE, ...LARGER, storageUnits: 4 };

@@ -1,10 +1,10 @@
-/** For tests: ways to have an open() refused, and what it may have changed in a store. */
+/** Helpers that make `open()` fail and that detect changes to a store. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 
-/** The name and a digest of every file in the directory. */
+/** Returns the name and digest of every file in the directory. */
 export function digestsIn(directory: string): string[] {
   return readdirSync(directory).map((name) => {
     const bytes = readFileSync(join(directory, name));
@@ -16,7 +16,7 @@ export function formatIn(directory: string): number {
   return readFileSync(join(directory, 'log')).readUInt32LE(12);
 }
 
-/** Makes a closed store claim another format. */
+/** Rewrites the format number in a closed store's header. */
 export function setFormat(directory: string, format: number): void {
   const path = join(directory, 'log');
   const header = readFileSync(path).subarray(0, 4096);
@@ -25,7 +25,7 @@ export function setFormat(directory: string, format: number): void {
   writeFileSync(path, header, { flag: 'r+' });
 }
 
-/** Runs `call` while the system refuses shared memory. */
+/** Runs `call` while every allocation of shared memory fails. */
 export async function withoutMemory<T>(call: () => Promise<T>): Promise<T> {
   const real = globalThis.SharedArrayBuffer;
   globalThis.SharedArrayBuffer = new Proxy(real, {
@@ -40,7 +40,7 @@ export async function withoutMemory<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** A signal that is aborted when the next thread starts: in the middle of an open(). */
+/** Returns a signal that aborts when the next thread starts, which is in the middle of an `open()`. */
 export function abortedAtNextThread(): AbortSignal {
   const controller = new AbortController();
   process.once('worker', () => controller.abort());

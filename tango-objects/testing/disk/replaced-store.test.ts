@@ -1,4 +1,7 @@
-/** A store that is deleted or replaced while it is open: its log says so instead of acknowledging changes. */
+/**
+ * If a store is deleted or replaced while it is open, the log must report an error instead of acknowledging
+ * changes.
+ */
 import {
   cpSync,
   mkdirSync,
@@ -41,7 +44,7 @@ async function openIt(path = directory): Promise<Tango> {
   return tango;
 }
 
-/** What happens to it, and what the next process finds there. */
+/** Each event, and the value that the next process finds afterwards. */
 const EVENTS: Record<string, readonly [() => void, string | undefined]> = {
   'its file is deleted': [() => unlinkSync(join(directory, 'log')), undefined],
   'the directory is deleted': [() => rmSync(directory, { recursive: true }), undefined],
@@ -58,10 +61,10 @@ const EVENTS: Record<string, readonly [() => void, string | undefined]> = {
 for (const [event, [happen, left]] of Object.entries(EVENTS)) {
   for (const isRestarted of [false, true]) {
     const more = isRestarted ? ', and its journal starts again' : '';
-    // The short run has the event after which every file is still there.
+    // A short run tests only the event after which every file still exists.
     const isShort = event === 'a backup is copied over it' && !isRestarted;
     const define = isShort ? replacedStore : inLongRun(replacedStore);
-    define(`changes are refused once ${event}${more}`, async () => {
+    define(`rejects changes once ${event}${more}`, async () => {
       const tango = await openIt();
       const map = await tango.map<string, string>('m');
       await map.set('key', 'backup');
@@ -86,7 +89,7 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
 }
 
 inLongRun(replacedStore)(
-  'changes go on when a link that led to the directory leads elsewhere',
+  'accepts changes after a symlink to the directory is redirected',
   async () => {
     const link = join(folder, 'current');
     for (const name of ['first', 'second']) {

@@ -6,7 +6,7 @@ export const STREAM = 7;
 const VALUE_BYTES = 24 * 1024;
 const SNAPSHOTS = 5;
 
-/** Begins with `label`, so that it can be found in the store's file. */
+/** Returns a value that starts with `label`, so that it can be found in the store's file. */
 export function bytesOf(label: string): Buffer {
   return Buffer.alloc(VALUE_BYTES, '.').fill(`<${label}>`, 0, label.length + 2);
 }

@@ -1,4 +1,4 @@
-/** A thread of window.test.ts: reads the whole history, and reports by its exit. */
+/** A worker for window.test.ts. It checks the whole history and reports the result through its exit code. */
 import { workerData } from 'node:worker_threads';
 import { attach } from '../../tango.ts';
 import { checkHistory } from './window-history.ts';

@@ -1,4 +1,7 @@
-/** On disk, memory holds only the newest part of the log. Everything older is read from the store's file. */
+/**
+ * An on-disk log holds only its newest part, the window, in memory. Older entries are read from the store's
+ * file.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -26,9 +29,9 @@ import {
 } from './window-history.ts';
 
 const MIB = 2 ** 20;
-/** The window has 2 to 4 MiB. This makes 11 MiB of history, or 70 MiB. */
+/** The window holds 2 to 4 MiB. These steps write 11 MiB of history, or 70 MiB in a long run. */
 const STEPS = amount('STEPS', { short: 240, long: 1500 });
-/** Steps that fill more than the window, and more than two segments. */
+/** The number of steps that fills more than the window and more than two segments. */
 const WINDOW_STEPS = 110;
 const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
 
@@ -72,7 +75,10 @@ function damage(label: string): number {
   return offset;
 }
 
-/** The error names the file, and the start of the batch or page with the byte at `offset`. */
+/**
+ * Asserts an ERR_CORRUPT error that names the file and the start of the batch or page that contains
+ * `offset`.
+ */
 async function assertCorrupt(call: Promise<unknown>, offset: number): Promise<void> {
   const error = await call.then(
     () => undefined,
@@ -115,7 +121,7 @@ for (const link of LINKS) {
   });
 }
 
-window('a backup has the old history', async () => {
+window('a backup includes the old history', async () => {
   const tango = await openStore();
   const steps = await writeHistory(tango, STEPS);
   const directory = join(folder, 'backup');
@@ -123,7 +129,7 @@ window('a backup has the old history', async () => {
   await checkHistory(await openStore({ directory }), steps);
 });
 
-window('log.trim of an evicted position holds, also after a reopen', async () => {
+window('log.trim of an evicted position takes effect and survives a reopen', async () => {
   let tango = await openStore();
   const steps = await writeHistory(tango, 2 * WINDOW_STEPS);
   const trimmed = steps[3];
@@ -139,7 +145,7 @@ window('log.trim of an evicted position holds, also after a reopen', async () =>
   await check();
   tango = await reopen(tango);
   await check();
-  // The record of the trim is now in the old history itself.
+  // Push the trim's own record out of the window.
   await writeHistory(tango, WINDOW_STEPS, steps);
   tango = await reopen(tango);
   await check();
@@ -166,7 +172,7 @@ window("a map with values: 'log' may be larger than the window", async () => {
   await check();
 });
 
-window('damage in old history is reported when it is read, and is trimmed away', async () => {
+window('damage in old history is reported when it is read, and can be trimmed away', async () => {
   let tango = await openStore();
   const steps = await writeHistory(tango, STEPS);
   await tango.checkpoint();
@@ -185,7 +191,7 @@ window('damage in old history is reported when it is read, and is trimmed away',
   for await (const line of tango.export()) lines.push(line);
   assert.ok(lines.some((line) => line.includes('"value"')));
 
-  // The trimmer has to look at the damaged part to find that 1 MiB of history are enough.
+  // The trimmer has to read the damaged part to determine that it can keep just 1 MiB of history.
   tango = await reopen(tango, { historyBytes: MIB });
   await writeHistory(tango, WINDOW_STEPS, steps);
   await tango.checkpoint();
@@ -194,7 +200,7 @@ window('damage in old history is reported when it is read, and is trimmed away',
   assert.is((await positionsOf(tango)).at(-1), steps.at(-1));
 });
 
-window('log.trimPrefix removes damaged entries of the application', async () => {
+window('log.trimPrefix removes damaged application entries', async () => {
   const options = { compaction: false };
   let tango = await openStore(options);
   const positions = [];

@@ -1,4 +1,4 @@
-/** How loops over feeds end. */
+/** Tests how loops over feeds terminate. */
 import { getEventListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
@@ -15,7 +15,7 @@ const feeds = suite('ends of feeds');
 
 feeds.after.each(() => logs.close());
 
-/** Every feed that has no end of its own, at its tail. */
+/** Returns every kind of endless feed, positioned at the tail. */
 async function endless(
   tango: Tango,
   signal?: AbortSignal,
@@ -31,12 +31,12 @@ async function endless(
   };
 }
 
-/** Long enough for a feed to have looked several times. */
+/** Waits long enough for a feed to poll several times. */
 async function turns(): Promise<void> {
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-feeds('return() ends one that waits, and every next()', async () => {
+feeds('return() ends a waiting feed and every pending next()', async () => {
   const { signal } = new AbortController();
   const all = await endless(await logs.open(), signal);
   for (const [name, feed] of Object.entries(all)) {
@@ -50,7 +50,7 @@ feeds('return() ends one that waits, and every next()', async () => {
   assert.equal(getEventListeners(signal, 'abort').length, 0, 'nothing is left of them');
 });
 
-feeds('a stream that is made of one can be destroyed while it waits', async () => {
+feeds('a Readable made from a feed can be destroyed while it waits', async () => {
   const all = await endless(await logs.open());
   for (const [name, feed] of Object.entries(all)) {
     for (const reason of [undefined, new Error('enough')]) {
@@ -63,7 +63,7 @@ feeds('a stream that is made of one can be destroyed while it waits', async () =
   }
 });
 
-/** What each loop over them ends with. */
+/** Loops over each feed and resolves to the error codes, or 'none', with which the loops end. */
 function ends(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
   const loops = Object.values(all).map((feed) =>
     codeOf(async () => {
@@ -73,7 +73,7 @@ function ends(all: Record<string, AsyncIterable<unknown>>): Promise<string[]> {
   return within(DEADLINE_MS, 'the end of all feeds', Promise.all(loops));
 }
 
-feeds('a signal ends one with ERR_ABORTED', async () => {
+feeds('an abort signal ends a feed with ERR_ABORTED', async () => {
   const abort = new AbortController();
   const ended = ends(await endless(await logs.open(), abort.signal));
   await turns();
@@ -82,7 +82,7 @@ feeds('a signal ends one with ERR_ABORTED', async () => {
   assert.equal(getEventListeners(abort.signal, 'abort').length, 0);
 });
 
-feeds('close() is the end of those without another, in every thread', async () => {
+feeds('close() ends endless feeds without an error in every thread', async () => {
   const tango = await logs.open();
   const attached = await logs.attach(tango);
   await tango.log.append(new Uint8Array(1));
@@ -94,7 +94,7 @@ feeds('close() is the end of those without another, in every thread', async () =
   assert.is(await codeOf(() => past.next()), 'ERR_CLOSED', 'there is more to deliver');
 });
 
-feeds('a log that is lost with its thread is told as an error', async () => {
+feeds('feeds fail with ERR_CLOSED if the owner thread is lost', async () => {
   const attached = await logs.attach(await logs.open());
   const ended = ends(await endless(attached));
   await turns();

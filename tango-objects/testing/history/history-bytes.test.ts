@@ -1,4 +1,7 @@
-/** The option `historyBytes`: how much history the log keeps, and what open feeds and snapshots add to it. */
+/**
+ * Tests the `historyBytes` option: how much history the log retains, and how open feeds and snapshots
+ * extend it.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -35,7 +38,7 @@ async function isTrimmed(tango: Tango, position: number): Promise<boolean> {
   return (await tango.log.read(position)).kind === 'trimmed';
 }
 
-/** Makes no change meanwhile: an idle log has to notice by itself that a pin is gone. */
+/** Waits for a trim without making changes, because an idle log must notice by itself that a pin is gone. */
 async function untilTrimmed(tango: Tango, position: number, eachTime = () => {}): Promise<void> {
   const endMs = Date.now() + DEADLINE_MS;
   while (!(await isTrimmed(tango, position))) {
@@ -103,7 +106,7 @@ function readerCases(place: string, open: Open): void {
 }
 
 function trimCases(place: string, open: Open): void {
-  history(`${place}: 0 trims at each checkpoint`, async () => {
+  history(`${place}: historyBytes 0 trims at each checkpoint`, async () => {
     const tango = await open();
     await churn(tango);
     const position = await tango.sync();
@@ -133,7 +136,7 @@ function trimCases(place: string, open: Open): void {
     }
   });
 
-  history(`${place}: at least historyBytes of changes are reachable, but not all`, async () => {
+  history(`${place}: retains at least historyBytes of changes, but not all`, async () => {
     const historyBytes = MIB / 2;
     const valueBytes = 16 * 1024;
     const tango = await open({ historyBytes });
@@ -172,7 +175,7 @@ for (const cases of [trimCases, readerCases]) {
 }
 
 history(
-  'a pin ends with an abort, with the end of a feed, and when its thread leaves',
+  'a pin is released on abort, at the end of its feed, and when its thread detaches',
   async () => {
     const tango = await logs.open();
     const aborting = new AbortController();
@@ -222,7 +225,7 @@ history('abandoned feeds and snapshots stop pinning once they are garbage-collec
   await untilTrimmed(tango, position, collectGarbage);
 });
 
-history('an object of a snapshot keeps the pin of an abandoned snapshot', async () => {
+history("an object from an abandoned snapshot keeps the snapshot's pin alive", async () => {
   const tango = await logs.open();
   const values = await tango.map<string, string>('values', { values: 'log' });
   await values.set('key', 'old');
@@ -237,7 +240,7 @@ history('an object of a snapshot keeps the pin of an abandoned snapshot', async 
   assert.is(before.get('key'), 'old');
 });
 
-history('forget ignores pins', async () => {
+history('forget() ignores pins', async () => {
   const tango = await logs.open();
   const feed = tango.changes()[Symbol.asyncIterator]();
   await churn(tango);
@@ -245,7 +248,7 @@ history('forget ignores pins', async () => {
   assert.is(await codeOf(() => feed.next()), 'ERR_TRIMMED');
 });
 
-history('pins give way at the limit, and do not exist without historyBytes', async () => {
+history('pins are ignored at the size limit and without historyBytes', async () => {
   for (const historyBytes of [0, undefined]) {
     const tango = await logs.open({ historyBytes, logBytes: 4 * MIB });
     const register = await tango.register<Uint8Array>('value');
@@ -280,7 +283,7 @@ history('watches and iterations of objects continue across trims', async () => {
 });
 
 history(
-  'an iterator over values in the log pins nothing, unless it belongs to a snapshot',
+  'an iterator over values in the log pins nothing unless it belongs to a snapshot',
   async () => {
     const tango = await logs.open();
     const map = await tango.map<string, number>('values', { values: 'log' });
@@ -301,7 +304,7 @@ history(
   },
 );
 
-history('in a cluster, a process keeps its copy for its pins while another one trims', async () => {
+history('in a cluster, a process retains its pinned entries while another process trims', async () => {
   const cluster = new MemoryCluster({ random: new Random(1) });
   const join = async () =>
     logs.add(await openInThread(Tango, { historyBytes: 0 }, await cluster.open()));
@@ -324,7 +327,7 @@ history('in a cluster, a process keeps its copy for its pins while another one t
   await untilTrimmed(reader, position);
 });
 
-history('bad values are refused, with the name of the option', async () => {
+history('rejects invalid values and names the option', async () => {
   const bad = [-1, 0.5, Number.NaN, -Infinity, '0', null, 1n].map((historyBytes) => ({
     historyBytes,
   }));

@@ -1,4 +1,4 @@
-/** Objects as they were, and changes as they come (protocol.md#history). */
+/** Tests historical views and change feeds (protocol.md#history). */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Change } from '../../../runtime/objects/history/change-feed.ts';
@@ -18,7 +18,7 @@ function transfer(map: TangoMap<string, number>, from: string, to: string, amoun
   map.setSync(to, (map.get(to) ?? 0) + amount);
 }
 
-history('objects at every position there was are what they were, together', async () => {
+history('snapshots show a consistent state of all objects at every past position', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('accounts');
   const counter = await tango.counter('transfers');
@@ -51,7 +51,7 @@ history('objects at every position there was are what they were, together', asyn
   assert.is((await empty.map('accounts')).size, 0, 'there was nothing yet');
 });
 
-history('an aborted commit is in no history, and in no feed', async () => {
+history('an aborted commit appears in neither history nor feeds', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const map = await tango.map<string, number>('m');
@@ -87,7 +87,7 @@ history('an aborted commit is in no history, and in no feed', async () => {
   );
 });
 
-history('what was trimmed is missed, also by a sequencer that was built anew', async () => {
+history('trimmed history causes ERR_TRIMMED even after the sequencer is rebuilt', async () => {
   const tango = await logs.openWithThreads();
   const map = await tango.map<string, number>('m');
   for (let i = 0; i < 20; i++) map.setSync('x', i);
@@ -98,7 +98,7 @@ history('what was trimmed is missed, also by a sequencer that was built anew', a
   assert.is(await codeOf(past), 'ERR_TRIMMED');
 });
 
-history('history is read-only, and ends where the log was trimmed', async () => {
+history('history is read-only and ends where the log was trimmed', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   for (let i = 0; i < 20; i++) map.setSync('x', i);
@@ -118,7 +118,7 @@ history('history is read-only, and ends where the log was trimmed', async () => 
   assert.is((await (await tango.at(tango.log.tailSync())).map('m')).get('x'), 100);
 });
 
-history('many checkpoints without a trim change nothing of what was before them', async () => {
+history('checkpoints without a trim do not change earlier history', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const other = await logs.attach(tango);
@@ -146,7 +146,7 @@ async function all(changes: AsyncIterable<Change>): Promise<Change[]> {
   return list;
 }
 
-history('a feed tells every change once, transactions together, and goes on from any', async () => {
+history('a feed delivers each change once, groups transactions, and can resume at any change', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const counter = await tango.counter('c');
@@ -178,7 +178,7 @@ history('a feed tells every change once, transactions together, and goes on from
   assert.is(await codeOf(() => tango.changes({ since: 1 } as never)), 'ERR_INVALID_ARGUMENT');
 });
 
-history('a feed waits for what comes, until its signal is raised', async () => {
+history('a feed waits for new changes until its signal aborts', async () => {
   const tango = await logs.open({ link: 'mailbox' });
   const other = await logs.attach(tango);
   const map = await other.map<string, number>('m');
@@ -197,7 +197,7 @@ history('a feed waits for what comes, until its signal is raised', async () => {
   assert.equal(seen, ['a', 'b', 'c']);
 });
 
-history('a feed that a trim has passed is told so: never a gap', async () => {
+history('a feed that a trim has passed gets ERR_TRIMMED, never a gap', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const from = tango.log.tailSync();
@@ -205,7 +205,7 @@ history('a feed that a trim has passed is told so: never a gap', async () => {
   const feed = tango.changes({ from })[Symbol.asyncIterator]();
   assert.is((await feed.next()).value.position, from);
   await tango.forget(await tango.checkpoint());
-  // Something that comes behind the gap.
+  // Add a change after the gap.
   map.setSync('x', 20);
   assert.is(await codeOf(() => feed.next()), 'ERR_TRIMMED');
   const to = tango.log.tailSync();

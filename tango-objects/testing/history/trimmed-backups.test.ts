@@ -1,4 +1,4 @@
-/** A backup or an export is of one moment, or it fails, whatever is trimmed meanwhile. */
+/** A backup or export must be a consistent snapshot or fail, regardless of concurrent trims. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ backups.after.each(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** A backup in which `interfere` runs at the first pause of each attempt. */
+/** Runs a backup in which `interfere` runs at the first pause of each attempt. */
 function backUpWith(
   tango: Tango,
   interfere: (attempt: number) => Procedure<void>,
@@ -61,7 +61,7 @@ function fillWithEntries({ log }: Tango): void {
   for (let i = 0; i < ENTRIES; i++) log.appendSync(Buffer.from(PADDING));
 }
 
-backups('starts again if a prefix trim overtakes it', async () => {
+backups('a backup restarts if a prefix trim overtakes it', async () => {
   const tango = await logs.open();
   await fillWithCounter(tango);
   const covered = await tango.checkpoint();
@@ -70,10 +70,11 @@ backups('starts again if a prefix trim overtakes it', async () => {
   assert.is((await copy.counter('counter')).value, ENTRIES);
 });
 
-backups('also if the prefix is trimmed while it counts trimmed entries', async () => {
+backups('a backup restarts if the prefix is trimmed while it counts trimmed entries', async () => {
   const tango = await logs.open();
   const counter = await tango.counter('counter');
-  // The count pauses after 4,096 positions, all of which this trim leaves.
+  // The count pauses after 4,096 positions. This trim does not affect the positions that are still to be
+  // counted.
   for (let i = 0; i < 1000; i++) counter.increaseSync(1);
   const covered = await tango.checkpoint();
   for (let i = 0; i < 5000; i++) tango.log.appendSync(new Uint8Array(1));
@@ -83,7 +84,7 @@ backups('also if the prefix is trimmed while it counts trimmed entries', async (
   assert.is((await copy.counter('counter')).value, 1000);
 });
 
-backups('starts again if a single entry is trimmed before it is copied', async () => {
+backups('a backup restarts if a single entry is trimmed before it is copied', async () => {
   const tango = await logs.open();
   fillWithEntries(tango);
   await tango.log.trim(7);
@@ -103,7 +104,7 @@ backups('starts again if a single entry is trimmed before it is copied', async (
   assert.equal(kinds, ['trimmed', 'trimmed', 'data']);
 });
 
-backups('is not disturbed by trims of what it has copied', async () => {
+backups('a backup ignores trims of entries that it has already copied', async () => {
   const tango = await logs.open();
   fillWithEntries(tango);
   let attempts = 0;
@@ -119,7 +120,7 @@ backups('is not disturbed by trims of what it has copied', async () => {
   );
 });
 
-backups('fails and leaves nothing if trims overtake every attempt', async () => {
+backups('a backup fails and leaves no files if trims overtake every attempt', async () => {
   const tango = await logs.open();
   fillWithEntries(tango);
   const { client, holds } = viewsOf(tango);
@@ -129,7 +130,7 @@ backups('fails and leaves nothing if trims overtake every attempt', async () => 
   assert.ok(holds.isEmpty);
 });
 
-backups('an export has one moment while the log is trimmed as far as possible', async () => {
+backups('an export is consistent while the log is trimmed as far as possible', async () => {
   const tango = await logs.open();
   const counter = await tango.counter('counter');
   const map = await tango.map<number, string>('values', { values: 'log' });

@@ -1,4 +1,4 @@
-/** A client that follows a part of the log is told about a trim only if something of that part was missed. */
+/** A client that follows part of the log gets ERR_TRIMMED only if a trim removed something from that part. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -14,7 +14,7 @@ const logs = new OpenedLogs({ logBytes: 4 << 20, compaction: false });
 
 trimmed.after.each(() => logs.close());
 
-/** Other objects are changed, and all so far is trimmed. */
+/** Changes another object, then trims everything so far. */
 async function othersAndTrim(tango: Tango): Promise<void> {
   const hot = await tango.map<number, number>('hot');
   for (let i = 0; i < 100; i++) hot.setSync(i % 10, i);
@@ -27,7 +27,7 @@ function next<T>(feed: AsyncIterator<T>): Promise<T> {
   return within(DEADLINE_MS, 'what comes next', value);
 }
 
-trimmed('a feed goes on behind a trim that took nothing of its objects', async () => {
+trimmed('a feed continues past a trim that removed no changes to its objects', async () => {
   const tango = await logs.open();
   const quiet = await tango.register<number>('quiet');
   const feed = tango.changes({ objects: ['quiet', 'later'] })[Symbol.asyncIterator]();
@@ -36,7 +36,7 @@ trimmed('a feed goes on behind a trim that took nothing of its objects', async (
     await quiet.set(round);
     assert.equal((await next(feed)).updates[0].operation, { set: round });
   }
-  // Its name comes in the part that is trimmed, its first change behind.
+  // This object is created in the trimmed range, and first changed after it.
   const later = await tango.register<number>('later');
   await othersAndTrim(tango);
   await tango.transact(() => later.setSync((quiet.get() ?? 0) + 1));
@@ -47,7 +47,7 @@ trimmed('a feed goes on behind a trim that took nothing of its objects', async (
   });
 });
 
-trimmed('it fails where a change was missed: alone, in a transaction, of a new name', async () => {
+trimmed('a feed fails if a trim removed a plain change, a transaction or a change to a new object', async () => {
   const tango = await logs.open();
   const quiet = await tango.register<number>('quiet');
   const changes: Record<string, () => Promise<unknown>> = {
@@ -73,7 +73,7 @@ trimmed('it fails where a change was missed: alone, in a transaction, of a new n
   }
 });
 
-trimmed('a feed of all objects misses nothing in entries of the application', async () => {
+trimmed('a feed of all objects is unaffected by trimmed application entries', async () => {
   const tango = await logs.open();
   const register = await tango.register<number>('r');
   await register.set(0);
@@ -86,7 +86,7 @@ trimmed('a feed of all objects misses nothing in entries of the application', as
   assert.is(await codeOf(() => next(feed)), 'ERR_TRIMMED');
 });
 
-trimmed('views go on behind entries of the application, trimmed alone or together', async () => {
+trimmed('views continue past application entries that are trimmed singly or as a prefix', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const map = await tango.map<string, number>('m');
@@ -96,7 +96,7 @@ trimmed('views go on behind entries of the application, trimmed alone or togethe
     await map.set('first', round);
     assert.is(its.get('first'), round);
     for (let i = 0; i < 10; i++) positions.push(await tango.log.append(Buffer.from('x')));
-    // A commit whose snapshot is below.
+    // The commit that follows has a snapshot below the trimmed entries.
     const feed = tango.changes()[Symbol.asyncIterator]();
     if (isTogether) await tango.log.trimPrefix(positions[9] + 1);
     else for (const position of positions) await tango.log.trim(position);
@@ -110,7 +110,7 @@ trimmed('views go on behind entries of the application, trimmed alone or togethe
   assert.is(its.get('third'), 3);
 });
 
-trimmed('where a new sequencer does not know, it says so; and knows what comes later', async () => {
+trimmed('after a failover, feeds from before it fail at a trim and later feeds continue', async () => {
   const tango = await logs.open();
   const quiet = await tango.register<number>('quiet');
   await quiet.set(0);
@@ -127,7 +127,7 @@ trimmed('where a new sequencer does not know, it says so; and knows what comes l
 for (const isEarly of [false, true]) {
   const where = isEarly ? 'beyond the tail' : 'at the tail';
   trimmed(
-    `a feed that begins ${where} finds its object in the stream of a dropped one`,
+    `a feed that starts ${where} finds an object that reuses the stream of a dropped object`,
     async () => {
       const tango = await logs.open();
       const other = await logs.attach(tango);
@@ -137,7 +137,7 @@ for (const isEarly of [false, true]) {
       const early = isEarly ? follow(tango.log.tailSync() + 5) : undefined;
       await other.drop('before');
       const after = await other.register<number>('after');
-      // The change of names is below, and the views of this client have not taken it in.
+      // The directory change is below the feed's start, and this client's views have not played it.
       const told = early ?? follow(tango.log.tailSync());
       for (let i = 0; i < 10; i++) await after.set(i);
       assert.is((await told).updates[0].object, 'after');
@@ -147,7 +147,7 @@ for (const isEarly of [false, true]) {
 
 for (const isLate of [false, true]) {
   const what = isLate ? 'fail where an entry was missed' : 'go on behind a trim of other streams';
-  trimmed(`a cursor and entries of a stream ${what}`, async () => {
+  trimmed(`a cursor and log.entries of a stream ${what}`, async () => {
     const tango = await logs.open();
     const { log } = tango;
     const append = (text: string, stream: number) =>

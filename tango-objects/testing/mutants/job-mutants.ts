@@ -1,4 +1,4 @@
-/** The rules of jobs that mutants.test.ts breaks. */
+/** Mutants of the job queue's rules, each with the test that must catch it. */
 import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TABLE = 'tango-objects/jobs/job-table';
@@ -10,55 +10,55 @@ const SHUTDOWN = 'tango-objects/testing/jobs/jobs-shutdown';
 
 export const JOB_MUTANTS: readonly SeenMutation[] = [
   {
-    what: 'a thread may finish a job that it has lost',
+    what: 'a thread can finish a job that it has lost',
     file: TABLE,
     edits: [[' && job.attempt === attempt', '']],
     seenBy: [RULES, 'the next attempt is not'],
   },
   {
-    what: 'a released attempt may end the attempt of another thread',
+    what: "a released attempt can finish another thread's attempt",
     file: TABLE,
     edits: [['job?.worker === worker &&', 'job?.worker !== undefined &&']],
     seenBy: [RULES, 'has the same number'],
   },
   {
-    what: 'the end of a thread takes the jobs of others, too',
+    what: "a thread's exit also releases the jobs of other threads",
     file: RULES,
     edits: [[' || incarnationOf(job.worker) !== thread', '']],
     seenBy: [RULES, 'its jobs are for others'],
   },
   {
-    what: 'an addition under the key of a job that runs is lost',
+    what: 'a job added under the key of a running job is lost',
     file: RULES,
     edits: [['table.set(withSuccessor(job, added));', ';']],
     seenBy: [RULES, 'waits for its end'],
   },
   {
-    what: 'jobs that were added on trial use up numbers',
+    what: 'speculatively added jobs consume job numbers',
     file: TABLE,
     edits: [['= below;\n            this.#added = added;', '= below;']],
     seenBy: [RULES, 'trials leave no trace'],
   },
   {
-    what: 'a stopped thread may still take a job',
+    what: 'a stopped thread can still take a job',
     file: TABLE,
     edits: [['!this.hasFlag(thread, ThreadFlag.STOPPED)', 'true']],
     seenBy: [RULES, 'a take that was in flight'],
   },
   {
-    what: 'a crash costs every job of the thread its last attempt',
+    what: 'a crash uses up the last attempt of every job in the thread',
     file: RULES,
     edits: [['if (wasAlone ||', 'if (true ||']],
     seenBy: [RULES, 'only the job that crashes'],
   },
   {
-    what: 'a job that crashes every thread beside a long job never fails',
+    what: 'a job that always crashes its thread next to a long job never fails',
     file: RULES,
     edits: [['job.isolation?.hasJoined &&', 'false &&']],
     seenBy: [RULES, 'never finds an idle thread'],
   },
   {
-    what: 'a successor replaces the retry before it is due',
+    what: 'a successor replaces the retry before the successor is due',
     file: 'tango-objects/jobs/job-schedule',
     edits: [['!bothRepeat && next.dueAt > now', 'false']],
     seenBy: [RULES, 'a successor keeps its time'],
@@ -75,19 +75,19 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
     seenBy: ['tango-objects/jobs/format-1-rules', 'byte for byte'],
   },
   {
-    what: 'a dead thread keeps its jobs',
+    what: 'a dead thread retains its jobs',
     file: 'tango-objects/jobs/tango-jobs',
     edits: [['[...workers, ...this.#table.flaggedThreads()]', '[]']],
     seenBy: [JOBS, 'a killed thread'],
   },
   {
-    what: 'a transaction has effect although its job was lost',
+    what: 'a transaction commits although its job was lost',
     file: 'tango-objects/jobs/job',
     edits: [['if (!this.#control.finishSync())', 'if (!this.#control.finishSync() && false)']],
     seenBy: [FAULTS, 'deletion in a transaction'],
   },
   {
-    what: 'a job starts although it was deleted after its take',
+    what: 'a job starts although it was deleted after being taken',
     file: RUNNING,
     edits: [['if (!this.#check(attempt))', 'if (false)']],
     seenBy: [FAULTS, 'any step of its take'],
@@ -99,13 +99,13 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
     seenBy: [SHUTDOWN, 'any step of a take'],
   },
   {
-    what: "the owner's close leaves the jobs of other threads running",
+    what: "closing the owner leaves other threads' jobs running",
     file: 'tango-objects/jobs/job-shutdown',
     edits: [['void stopThreads(views, others);', ';']],
     seenBy: [SHUTDOWN, 'waiting and blocked threads, on disk'],
   },
   {
-    what: 'a crash is refunded by the close that follows it',
+    what: 'a close right after a crash refunds the crashed attempt',
     file: 'tango-objects/jobs/thread-slots',
     edits: [['owner.flagCrashed();', ';']],
     seenBy: [SHUTDOWN, 'follows a crash'],

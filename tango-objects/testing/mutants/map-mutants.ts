@@ -1,4 +1,4 @@
-/** The rules of expiry, each broken in one place, with the case that sees it. */
+/** Mutants of the expiry rules, each with the test that must catch it. */
 import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const VIEW = 'tango-objects/map/map-view';
@@ -14,61 +14,61 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     seenBy: [TEST, 'only with that deadline'],
   },
   {
-    what: 'feeds tell an expiry that came too late',
+    what: 'feeds report an expiry that lost the race with a renewal',
     file: EXPIRY,
     edits: [['ready(one[0]);', '']],
     seenBy: [TEST, 'a renewal that comes first'],
   },
   {
-    what: 'a read hides what is due, and appends nothing',
+    what: 'a read hides an expired entry without appending its deletion',
     file: EXPIRY,
     edits: [['return this.#send();', 'return;']],
     seenBy: [TEST, 'revives none'],
   },
   {
-    what: 'an entry lives through the millisecond of its deadline',
+    what: 'an entry survives the millisecond of its deadline',
     file: EXPIRY,
     edits: [['deadline <= this.time.now()', 'deadline < this.time.now()']],
     seenBy: [TEST, 'revives none'],
   },
   {
-    what: 'a commit does not delete what its body found due',
+    what: 'a commit does not delete the expired entries that its transaction found',
     file: EXPIRY,
     edits: [['if (this.time.isReadOnly)', 'if (true)']],
     seenBy: [TEST, 'not both commit'],
   },
   {
-    what: 'a read-only body deletes what is due',
+    what: 'a read-only transaction deletes expired entries',
     file: EXPIRY,
     edits: [['if (this.time.isReadOnly)', 'if (false)']],
     seenBy: [TEST, 'a read-only body'],
   },
   {
-    what: 'what a part found due is taken back with it',
+    what: 'rolling back a nested transaction discards the expiries that it found',
     file: EXPIRY,
     edits: [['body.atEnd(() => this.#delete(own, areMore));', '']],
     seenBy: [TEST, 'a part of the body'],
   },
   {
-    what: 'a body that passes a backlog conflicts only with its first keys',
+    what: 'a transaction that skips a backlog of expired keys conflicts only with the first of them',
     file: 'tango-objects/map/map-moment',
     edits: [['this.#room === 0', 'false']],
     seenBy: [TEST, 'not both commit'],
   },
   {
-    what: 'time goes on in a body',
+    what: 'the clock advances during a transaction',
     file: TIME,
     edits: [['current.beganAt ??= Date.now()', 'Date.now()']],
     seenBy: [TEST, 'time stands still'],
   },
   {
-    what: 'a conditional change looks at an old view',
+    what: 'a conditional change checks a stale view',
     file: TIME,
     edits: [['if (gate.isOpen && !playback', 'if (false && !playback']],
     seenBy: [TEST, 'conditional change'],
   },
   {
-    what: 'an expiry uses up the news of a lost session',
+    what: 'an expiry swallows the error of a lost session',
     file: 'runtime/objects/changes/transactions',
     edits: [['undefined, ANY_TERM', 'undefined']],
     seenBy: [TEST, 'lost session'],
@@ -80,25 +80,25 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     seenBy: [TEST, 'gives way'],
   },
   {
-    what: 'checkpoints have no deadlines',
+    what: 'checkpoints omit deadlines',
     file: VIEW,
     edits: [['state.push(deadline)', 'state']],
     seenBy: [TEST, 'checkpoints'],
   },
   {
-    what: 'update renews the deadline',
+    what: 'update() renews the deadline',
     file: 'tango-objects/map/replicated-map',
     edits: [['deadline = this.stored.deadline(this.keyOf(key))', 'deadline']],
     seenBy: [TEST, 'update keeps it'],
   },
   {
-    what: 'a value that moves loses its deadline',
+    what: 'a relocated value loses its deadline',
     file: 'tango-objects/map/placed-entries',
     edits: [[', this.deadline(key))', ')']],
     seenBy: [TEST, 'checkpoints'],
   },
   {
-    what: 'an ordered index keeps the old deadline',
+    what: 'an ordered index retains the old deadline',
     file: VIEW,
     edits: [['this.indexes?.touch(key);', '']],
     seenBy: [TEST, 'touch moves'],

@@ -1,23 +1,23 @@
-/** Mutants of the rules of exports, events and the dashboard. */
+/** Mutants of exports, events and the dashboard, each with the test that must catch it. */
 import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const WATCHING = 'tango-objects/testing/monitoring/monitoring';
 
 export const WATCHING_MUTANTS: readonly SeenMutation[] = [
   {
-    what: 'an export leaves its values in the log',
+    what: 'an export does not copy its values out of the log',
     file: 'tango-objects/export/running-export',
     edits: [['hasValues: true', 'hasValues: false']],
     seenBy: [WATCHING, 'holds nothing in the log: memory, direct'],
   },
   {
-    what: 'copies hold the log for ever',
+    what: 'copies never release their hold on the log',
     file: 'runtime/objects/history/copies',
     edits: [['holds.release(held);', ';']],
     seenBy: [WATCHING, 'trims overtake'],
   },
   {
-    what: 'any secret of the right length shows data',
+    what: 'any secret of the right length grants access to data',
     file: 'runtime/dashboard/dashboard',
     edits: [[' && timingSafeEqual(given, wanted)', '']],
     seenBy: [WATCHING, 'only with its secret'],

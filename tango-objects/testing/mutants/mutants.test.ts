@@ -1,4 +1,4 @@
-/** The test of the tests: each rule is broken in a copy of the compiled sources, and a test has to see it. */
+/** Mutation tests: each mutant breaks one rule in a copy of the compiled code, and a test must catch it. */
 import { suite } from 'uvu';
 import { JOURNAL_MUTANTS } from '../../../runtime/journal/testing/journal-mutants.ts';
 import { LOG_MUTANTS } from '../../../runtime/testing/log-mutants.ts';

@@ -1,4 +1,7 @@
-/** For each condition against the straight way: a look before the notices, and a notice before the store. */
+/**
+ * Mutants of the ordering rules for each condition that closes the fast path: checking the condition before
+ * loading the notices, and sending the notice before storing the condition.
+ */
 import type { SeenMutation } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TEST = 'tango-objects/testing/calls/notices.interleavings';
@@ -6,10 +9,13 @@ const FAST_PATH = 'runtime/objects/changes/fast-path';
 const KEEPER = 'runtime/log/lane-keeper';
 const VIEWS = 'shared-memory/view-table';
 
-/** `look` is evaluated before the notices are loaded; `early`: what says the same at that place. */
+/**
+ * Evaluates the expression `look` before the notices are loaded. `early` is an equivalent expression that
+ * is valid there.
+ */
 function looksEarly(condition: string, file: string, look: string, early = look): SeenMutation {
   return {
-    what: `a thread looks too early whether ${condition}`,
+    what: `a thread checks too early whether ${condition}`,
     file,
     edits: [
       [look, 'early'],
@@ -26,7 +32,7 @@ function tellsEarly(
   notice = 'this.#notice();',
 ): SeenMutation {
   return {
-    what: `a thread tells too early that ${condition}`,
+    what: `a thread sends the notice too early when ${condition}`,
     file,
     edits: [
       [notice, ';', 'everywhere'],
@@ -71,13 +77,13 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
   tellsEarly('another thread goes first', VIEWS, 'const isTaken = '),
   tellsEarly('a checkpoint is asked for', VIEWS, 'raiseLong(this.#longs, ASKED'),
   {
-    what: "a lane compares the notices only before it has the sequencer's lock",
+    what: "a lane checks the notices only before it acquires the sequencer's lock",
     file: 'shared-memory/lane',
     edits: [['threads.notices() === notices', 'true']],
     seenBy: [TEST, 'the session has ended'],
   },
   {
-    what: 'a lane that has looked again takes a change whose thread has not',
+    what: 'a revalidated lane accepts a change from a thread that has not revalidated',
     file: 'shared-memory/lane',
     edits: [
       [
@@ -89,7 +95,7 @@ export const NOTICE_MUTANTS: readonly SeenMutation[] = [
     seenBy: [TEST, 'the session has ended'],
   },
   {
-    what: 'a lane goes on without the lock of a log that has moved',
+    what: 'a lane appends without the lock after the log has moved',
     file: 'shared-memory/lane',
     edits: [
       [

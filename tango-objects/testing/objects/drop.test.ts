@@ -1,4 +1,4 @@
-/** Objects that end: Tango.drop. */
+/** Tests `Tango.drop`. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
@@ -16,7 +16,7 @@ const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
 
 drop.after.each(() => logs.close());
 
-drop('an object ends for every thread, and its name may be given again', async () => {
+drop('a dropped object ends for every thread, and its name can be reused', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const map = await tango.map<string, number>('name');
@@ -26,7 +26,7 @@ drop('an object ends for every thread, and its name may be given again', async (
   assert.is(same.get('k'), 1);
   assert.is(await tango.drop('name'), true);
   assert.is(await other.drop('name'), false, 'there is none any more');
-  // Who only writes has not read of it.
+  // This client only writes, so it has not played the drop.
   assert.is(await codeOf(() => blind.set('k', 2)), 'ERR_DROPPED');
   for (const one of [map, same, blind]) {
     const ways = [
@@ -45,7 +45,7 @@ drop('an object ends for every thread, and its name may be given again', async (
   assert.is(await codeOf(() => same.get('k')), 'ERR_DROPPED', 'it is another object');
 });
 
-drop('bad names, names of nothing, and bodies of transactions', async () => {
+drop('handles invalid names, unknown names and calls inside a transaction', async () => {
   const tango = await logs.open();
   const map = await tango.map('m');
   for (const name of [5, undefined, 'x'.repeat(1025)]) {
@@ -61,7 +61,7 @@ drop('bad names, names of nothing, and bodies of transactions', async () => {
   assert.is(await codeOf(() => map.get('k')), 'ERR_DROPPED');
 });
 
-inLongRun(drop)('costs nothing from then on, however many there were', async () => {
+inLongRun(drop)('dropped objects have no lasting cost', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const kept = await tango.map<string, string>('kept');
@@ -86,7 +86,7 @@ inLongRun(drop)('costs nothing from then on, however many there were', async () 
 });
 
 inLongRun(drop)(
-  'makes room in a full log, also from a thread that does not have the object',
+  'frees space in a full log, even from a thread that has not opened the object',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
@@ -102,7 +102,7 @@ inLongRun(drop)(
   },
 );
 
-drop('an object may be dropped while a checkpoint is written', async () => {
+drop('an object can be dropped while a checkpoint is written', async () => {
   const tango = await logs.open({ logBytes: 16 * 2 ** 20, link: LINKS.at(-1) });
   const large = await tango.map<number, string>('large');
   const kept = await tango.map<string, number>('kept');
@@ -118,7 +118,7 @@ drop('an object may be dropped while a checkpoint is written', async () => {
   assert.is((await late.map<number, string>('large')).size, 0);
 });
 
-drop('history and feeds have it as it was', async () => {
+drop('history and feeds still show a dropped object', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   await map.set('k', 1);
@@ -136,7 +136,7 @@ drop('history and feeds have it as it was', async () => {
   assert.equal(told, [{ set: 'k', value: 1 }, 7]);
 });
 
-drop('a transaction that has read it and commits afterwards begins again', async () => {
+drop('a commit that read a dropped object aborts', async () => {
   const tango = await logs.open();
   const map = await tango.map<string, number>('m');
   const sum = await tango.counter('sum');
@@ -148,7 +148,7 @@ drop('a transaction that has read it and commits afterwards begins again', async
     commitOf(snapshot, readOf(object, 'k'), updateOf(FIRST_OBJECT_ID + 1, 10));
   client.write(stale(FIRST_OBJECT_ID));
   assert.is(sum.value, 0);
-  // An id with a generation.
+  // The new object reuses the stream, so its id has the next generation.
   const next = await tango.map<string, number>('m');
   await next.set('k', 1);
   client.write(stale(nextIn(FIRST_OBJECT_ID) as number));
@@ -157,7 +157,7 @@ drop('a transaction that has read it and commits afterwards begins again', async
   assert.is(next.get('k'), 1, 'what comes late is of no object');
 });
 
-drop('a thread that a checkpoint brings past the drop learns of it', async () => {
+drop('a thread that jumps past the drop to a checkpoint learns of the drop', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const far = await other.map<string, number>('m');
@@ -168,7 +168,7 @@ drop('a thread that a checkpoint brings past the drop learns of it', async () =>
   assert.is((await other.counter('m')).value, 0);
 });
 
-drop('a wait for something in it is told', async () => {
+drop('pending waits on a dropped object reject with ERR_DROPPED', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const queue = await other.queue<number>('q');
@@ -182,7 +182,7 @@ drop('a wait for something in it is told', async () => {
   assert.equal((await other.namespace('n')).children('/'), []);
 });
 
-drop('a thread that opens it meanwhile has the one that the name stands for', async () => {
+drop('an open that races with a drop returns the object that the name refers to', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   for (let i = 0; i < 100; i++) {
@@ -191,14 +191,14 @@ drop('a thread that opens it meanwhile has the one that the name stands for', as
       tango.drop('m'),
       tango.map<string, number>('m'),
     ]);
-    // It may have been dropped just after.
+    // The object may have been dropped just after it was opened.
     if ((await codeOf(() => first.set('k', i))) === 'ERR_DROPPED') continue;
     assert.is((await other.map<string, number>('m')).get('k'), i);
     assert.is((await tango.map<string, number>('m')).get('k'), i);
   }
 });
 
-drop('what a log map keeps in the log may be trimmed afterwards', async () => {
+drop('the values of a dropped log map can be trimmed', async () => {
   const tango = await logs.open({ compaction: false });
   const map = await tango.map<number, string>('m', { values: 'log' });
   for (let i = 0; i < 10; i++) await map.set(i, 'x'.repeat(100));

@@ -1,4 +1,4 @@
-/** Maps in memory, on disk and over etcd, on both links: expiry while threads die. */
+/** Tests expiry while threads are killed, for maps in memory, on disk and over etcd, on both links. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,10 @@ stress.after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** A client on each link; over etcd, they belong to two owners, as those of two processes do. */
+/**
+ * Opens one client on each link. Over etcd the clients have separate owners, as if they were in two
+ * processes.
+ */
 async function twoClients(place: string): Promise<Tango[]> {
   const prefix = `log${++opened}`;
   if (place === 'over etcd') {
@@ -49,7 +52,7 @@ async function twoClients(place: string): Promise<Tango[]> {
   return [tango, logs.add(await attach(tango.handle, { link: 'mailbox' }))];
 }
 
-/** Each count begins at 1, keeps its deadline unless it is touched, and expires exactly once. */
+/** Checks that each count starts at 1, keeps its deadline unless it is touched, and expires exactly once. */
 function checkWindows(changes: readonly MapChange[]): void {
   const live = new Map<unknown, [count: number, deadline: number | undefined]>();
   for (const change of changes) {
@@ -85,7 +88,7 @@ for (const place of PLACES) {
         }
       });
       await Promise.all(seats);
-      // Behind whatever the dead threads had handed to a gateway.
+      // These changes are ordered after anything that the dead threads had sent to a gateway.
       for (const map of maps) await map.update('last', (n = 0) => Number(n) + 1, { ttlMs: 1 });
       await until('all entries are swept', () => maps.every(({ size }) => size === 0));
       for (const kind of MAP_KINDS) checkWindows(await changesOf(clients[0], kind));
@@ -94,7 +97,7 @@ for (const place of PLACES) {
 }
 
 if (ETCD_VERSION !== undefined) {
-  inLongRun(stress)('a read of what is due does not wait for etcd', async () => {
+  inLongRun(stress)('reading an expired entry does not wait for etcd', async () => {
     const [tango, other] = await twoClients('over etcd');
     const [map, same] = [await openMap(tango, 'map'), await openMap(other, 'map')];
     await map.set('a', 1, { ttlMs: 3_600_000 });

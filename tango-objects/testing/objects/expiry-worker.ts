@@ -1,4 +1,7 @@
-/** A thread of expiry-stress.test.ts: counts in windows of a few milliseconds until it is killed. */
+/**
+ * A worker for expiry-stress.test.ts. It increments counters that expire after a few milliseconds, until it
+ * is killed.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
@@ -7,7 +10,7 @@ import { attach } from '../../tango.ts';
 import { MAP_KINDS, openMap } from '../support/map-kinds.ts';
 
 const KEYS = 8;
-/** After so many calls it asks to be killed. */
+/** After this many calls, the worker reports that it is ready to be killed. */
 const CALLS = 150;
 
 async function main(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * Entries that expire, under a clock that the test moves. The sweep runs only while a test awaits, so what a
- * read or a transaction deletes is looked at without awaiting.
+ * Tests expiring entries under a clock that the test controls. The sweep runs only while a test awaits, so
+ * deletions by a read or a transaction are checked without awaiting.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,7 +21,7 @@ const logs = new OpenedLogs({ logBytes: 8 * 2 ** 20, link: 'direct' });
 const TTL = { ttlMs: 100 };
 const realNow = Date.now;
 let now = realNow();
-/** Each look at the clock takes the first of these, and runs it. */
+/** Each read of the clock removes the first of these callbacks and runs it. */
 let atLooks: (() => void)[] = [];
 
 expiry.before(() => {
@@ -35,7 +35,7 @@ expiry.after(() => {
   Date.now = realNow;
 });
 
-/** `same`: the map in the client `other`. */
+/** `same` is the same map, opened in the client `other`. */
 type World = { tango: Tango; other: Tango; map: AnyMap; same: AnyMap; kind: MapKind };
 
 function inEachMap(name: string, test: (world: World) => unknown): void {
@@ -67,7 +67,7 @@ class Opened extends TangoMap {
   }
 }
 
-inEachMap('each read deletes what is due, and a clock set back revives none', ({ map, same }) => {
+inEachMap('every read deletes expired entries, and setting the clock back revives none', ({ map, same }) => {
   const key = ['a', 1];
   const reads = [
     () => map.get(key),
@@ -110,7 +110,7 @@ inEachMap('set replaces or removes the deadline, and update keeps it', async ({ 
   assert.equal([await count(), map.expiresAt('a')], [6, undefined]);
 });
 
-inEachMap('touch moves the deadline, and nothing else', async ({ map }) => {
+inEachMap('touch moves the deadline and changes nothing else', async ({ map }) => {
   await Promise.all([map.set('a', 1, TTL), map.set('b', 1)]);
   const seen = () => [map.versionOf('a'), [...map], [...map.range({ index: 'value' })]];
   const before = seen();
@@ -124,7 +124,7 @@ inEachMap('touch moves the deadline, and nothing else', async ({ map }) => {
   assert.equal([...map.range({ index: 'value' })], [['a', 1]]);
 });
 
-inEachMap('a conditional change finds a key absent that is due', async ({ tango, map, same }) => {
+inEachMap('a conditional change treats an expired key as absent', async ({ tango, map, same }) => {
   const changes: [(version?: number) => unknown, boolean][] = [
     [() => map.setIfAbsent('a', 2), true],
     [() => map.setIfAbsentSync('a', 2, TTL), true],
@@ -151,20 +151,20 @@ inEachMap('a renewal that comes first in the log wins', async ({ tango, map, sam
     assert.ok(same.touchSync('a', 100));
     now += 1;
   };
-  // The read looks at the clock, and then its transaction does, once it has its snapshot.
+  // The read checks the clock first. Its transaction checks it again after taking its snapshot.
   atLooks = [() => {}, renew];
   assert.is(map.get('a'), 1);
   assert.equal((await changesOf(tango, kind)).slice(1), [{ touch: 'a', expiresAt: now + 99 }]);
 });
 
-expiry('apply() deletes an entry only with that deadline', async () => {
+expiry('apply() expires an entry only with that deadline which the operation names', async () => {
   const map = await (await logs.open()).object(Opened, 'm');
   const sets = [map.set('a', 1, TTL), map.set('b', 1, TTL)];
   await Promise.all([...sets, map.expire('a', now + 99), map.expire('b', now + 100)]);
   assert.equal([...map.keys()], ['a']);
 });
 
-inEachMap('time stands still in a body', ({ tango, map }) => {
+inEachMap('the clock is frozen during a transaction', ({ tango, map }) => {
   map.setSync('a', 1, TTL);
   const seen = tango.transactSync(() => {
     now += 500;
@@ -174,7 +174,7 @@ inEachMap('time stands still in a body', ({ tango, map }) => {
   assert.equal(seen, [1, ['a', 'b'], now - 400]);
 });
 
-inEachMap('a body that saw an entry and one that saw its absence do not both commit', (world) => {
+inEachMap('a transaction that saw an entry and one that saw it expired do not both commit', (world) => {
   const { tango, other, map, same } = world;
   const cases: [count: number, read: () => unknown][] = [
     [1, () => same.get(0)],
@@ -195,14 +195,14 @@ inEachMap('a body that saw an entry and one that saw its absence do not both com
   }
 });
 
-inEachMap('a read-only body leaves out what is due, and changes nothing', ({ tango, map }) => {
+inEachMap('a read-only transaction hides expired entries and changes nothing', ({ tango, map }) => {
   map.setSync('a', 1, TTL);
   now += 100;
   const seen = tango.transactSync(() => [map.get('a'), [...map]], { readOnly: true });
   assert.equal([seen, map.size], [[undefined, []], 1]);
 });
 
-inEachMap('the commit deletes what a part of the body found due', ({ tango, map }) => {
+inEachMap('a commit deletes the expired entries that a nested transaction found', ({ tango, map }) => {
   fill(tango, map, 2);
   now += 100;
   tango.transactSync(() => {
@@ -212,7 +212,7 @@ inEachMap('the commit deletes what a part of the body found due', ({ tango, map 
   assert.is(map.size, 0);
 });
 
-inEachMap('feeds tell each expiry once, and history has the entry until then', async (world) => {
+inEachMap('feeds report each expiry once, and history shows the entry until then', async (world) => {
   const { tango, map, same, kind } = world;
   const expiresAt = now + 100;
   await map.set('a', 1, TTL);
@@ -233,7 +233,7 @@ inEachMap('feeds tell each expiry once, and history has the entry until then', a
   assert.is((await openMap(await tango.at(await tango.sync()), kind)).size, 0);
 });
 
-expiry('checkpoints have the deadlines, also of values that were moved', async () => {
+expiry('checkpoints include deadlines, even for relocated values', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20, entryBytesMax: 2 ** 14 });
   for (const kind of MAP_KINDS) await (await openMap(tango, kind)).set('a', 1, TTL);
   const filler = await tango.register('filler');
@@ -245,7 +245,7 @@ expiry('checkpoints have the deadlines, also of values that were moved', async (
   for (const map of maps) assert.is(map.get('a'), undefined);
 });
 
-expiry('an idle thread sweeps in slices what a thread has set that is gone', async () => {
+expiry('an idle thread sweeps, in slices, the entries that an exited thread set', async () => {
   const tango = await logs.open();
   const maps = await Promise.all(MAP_KINDS.map((kind) => openMap(tango, kind)));
   const other = await logs.attach(tango);
@@ -261,7 +261,7 @@ expiry('an idle thread sweeps in slices what a thread has set that is gone', asy
   for (const map of maps) assert.equal([map.size, map.get(7)], [1, 7]);
 });
 
-expiry('a thread gives way to one that sweeps, and takes over if that stops', async () => {
+expiry('a thread yields to another sweeping thread, and takes over if that thread stops', async () => {
   const tango = await logs.open();
   const map = await tango.object(Opened, 'm');
   const same = await (await logs.attach(tango)).object(Opened, 'm');
@@ -275,7 +275,7 @@ expiry('a thread gives way to one that sweeps, and takes over if that stops', as
   assert.equal(swept, [true, false, true, false, true, false]);
 });
 
-expiry('the application learns of a lost session, whatever expires meanwhile', async () => {
+expiry('an expiry does not hide a lost session from the application', async () => {
   const tango = await logs.open();
   const map = await openMap(tango, 'map');
   const { session = 0 } = await tango.namespace('to know the session');
@@ -291,7 +291,7 @@ expiry('the application learns of a lost session, whatever expires meanwhile', a
   assert.is(await codeOf(() => map.setSync('b', 1)), 'ERR_SESSION_EXPIRED');
 });
 
-expiry('ranks count what is due; offsets, limits and neighbours do not', async () => {
+expiry('ranks count expired entries, but offsets, limits and neighbour lookups do not', async () => {
   const map = await (await logs.open()).sortedMap<number, number>('m');
   const cases: [() => unknown, unknown][] = [
     [() => [map.rank(4), map.count({ lt: 4 })], [4, 4]],
@@ -312,7 +312,7 @@ expiry('ranks count what is due; offsets, limits and neighbours do not', async (
   }
 });
 
-inEachMap('a bad lifetime is refused before anything is appended', async ({ tango, map }) => {
+inEachMap('rejects an invalid TTL before appending anything', async ({ tango, map }) => {
   const tail = tango.log.tailSync();
   const times = [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '5', null, 5n];
   const calls: Promise<unknown>[] = [...times, undefined].map((ms) => map.touch('a', ms as never));
@@ -332,7 +332,7 @@ inEachMap('a bad lifetime is refused before anything is appended', async ({ tang
 });
 
 inLongRun(expiry)(
-  'a log that is full of small entries has room again once they are due',
+  'a log that is full of small entries has free space again once they expire',
   async () => {
     const map = await (await logs.open({ logBytes: 2 ** 20 })).map('m');
     let keys = 0;
@@ -345,7 +345,7 @@ inLongRun(expiry)(
   },
 );
 
-inLongRun(expiry)('a deadline takes a few bytes, and a backlog is never shown', async () => {
+inLongRun(expiry)('a deadline costs only a few bytes, and a backlog of expired entries is never visible', async () => {
   const COUNT = 50_000;
   const tango = await logs.open({ logBytes: 2 ** 28 });
   for (const kind of ['map', 'sorted map'] as const) {
@@ -362,7 +362,7 @@ inLongRun(expiry)('a deadline takes a few bytes, and a backlog is never shown', 
   }
 });
 
-expiry('the sweep takes smaller slices where a full one exceeds a transaction', async () => {
+expiry('the sweep uses smaller slices if a full slice exceeds the transaction limit', async () => {
   const map = await (await logs.open({ entryBytesMax: 128 })).map('small');
   for (let key = 0; key < 200; key++) map.setSync(`session ${key}`, key, TTL);
   now += 100;

@@ -1,4 +1,4 @@
-/** What keys and values may be, over all keyed objects. */
+/** Tests which keys and values the keyed objects accept. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -13,7 +13,7 @@ const cases = suite('keys and values');
 
 cases.after.each(() => logs.close());
 
-/** The calls that have a key, of each keyed object. */
+/** A common interface for the key operations of each keyed object. */
 interface Keyed {
   put(key: unknown): unknown;
   has(key: unknown): boolean;
@@ -47,7 +47,7 @@ async function keyedOf(tango: Tango): Promise<Record<string, Keyed>> {
   };
 }
 
-cases('keys that are one in a Map are one, however odd', async () => {
+cases('keys are equal exactly as in a Map, including unusual keys', async () => {
   const tango = await logs.open();
   const here = await keyedOf(tango);
   const there = await keyedOf(await logs.attach(tango));
@@ -61,7 +61,7 @@ cases('keys that are one in a Map are one, however odd', async () => {
     assert.ok(other.has(-0));
     assert.is(other.keys().length, keys.length, `${name}: one zero`);
     assert.is(other.keys().filter((key) => Object.is(key, 0)).length, 1);
-    // The same letter in another form is another key.
+    // A different Unicode normalization of the same letter is a different key.
     for (const absent of ['1', -2, 'valueOf', 'e\u0301', true]) assert.is(other.has(absent), false);
     assert.is(other.delete(Number.NaN), true);
     assert.is(one.has(Number.NaN), false);
@@ -71,8 +71,8 @@ cases('keys that are one in a Map are one, however odd', async () => {
   assert.equal(Object.keys(Object.prototype), []);
 });
 
-cases('a key may have 65536 characters, and a longer one is refused with its size', async () => {
-  // With room for all of them: this thread blocks, and the log would have to wait for it.
+cases('accepts a key of 65536 characters, and rejects a longer key with its size', async () => {
+  // Use a log that fits all the keys, because this thread blocks and so cannot free space.
   const tango = await logs.open({ logBytes: 16 * MIB });
   const keyed = await keyedOf(tango);
   for (const [name, one] of Object.entries(keyed)) {
@@ -108,7 +108,7 @@ const UNENCODABLE = [
   new Map([[1, Symbol('s')]]),
 ];
 
-cases('what cannot be encoded is refused before anything is appended', async () => {
+cases('rejects unencodable values before appending anything', async () => {
   const tango = await logs.open();
   const keyed = await keyedOf(tango);
   const map = await tango.map<unknown, unknown>('map');
@@ -131,7 +131,7 @@ cases('what cannot be encoded is refused before anything is appended', async () 
   assert.equal([map.size, sorted.size], [0, 0]);
 });
 
-cases('values come back as they went in, cycles included', async () => {
+cases('values round-trip unchanged, including cyclic values', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const cycle: Record<string, unknown> = { n: 1 };
@@ -160,14 +160,14 @@ cases('values come back as they went in, cycles included', async () => {
   }
 });
 
-/** As deep as a value may be nested. */
+/** Returns a value that is nested `levels` deep. */
 function nested(levels: number): unknown {
   let value: unknown = new Map([[[1], new Set([1])]]);
   for (let i = 2; i < levels; i++) value = i % 2 === 0 ? [value] : { value };
   return value;
 }
 
-/** All of its operation is the application's. */
+/** An object whose whole operation is an application value. */
 class Own extends TangoObject<unknown> {
   static readonly typeName = 'own';
   #value: unknown;
@@ -193,7 +193,7 @@ class Own extends TangoObject<unknown> {
   }
 }
 
-cases('values and keys may have 100 levels, wherever they are kept', async () => {
+cases('values and keys can be nested 100 levels deep in every object', async () => {
   const tango = await logs.open();
   const indexes = { byValue: (value: unknown) => value };
   const map = await tango.map<unknown, unknown>('map', { indexes });
@@ -236,7 +236,7 @@ cases('values and keys may have 100 levels, wherever they are kept', async () =>
   assert.equal((await other.object(Own, 'own')).value, deepest);
 });
 
-inLongRun(cases)('a value of 10 MB goes through several entries', async () => {
+inLongRun(cases)('a 10 MB value is split across several entries', async () => {
   const tango = await logs.open({ logBytes: 64 * MIB });
   const other = await logs.attach(tango);
   const value = Buffer.alloc(10_000_000);
@@ -259,7 +259,7 @@ inLongRun(cases)('a value of 10 MB goes through several entries', async () => {
   assert.is(map.size, 1);
 });
 
-cases('of a view that a trim has passed nothing is left but what the checkpoint has', async () => {
+cases('a view that jumps to a checkpoint retains none of its old state', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const options = { indexes: { byValue: (value: unknown) => value } };
@@ -296,7 +296,7 @@ cases('of a view that a trim has passed nothing is left but what the checkpoint 
   assert.is(there.set.has(['old']), false);
 });
 
-cases('a version is compared only if it can be one; undefined sets what is absent', async () => {
+cases('setIfVersion validates the version, and undefined matches an absent key', async () => {
   const tango = await logs.open();
   const { map, sorted } = {
     map: await tango.map<string, number>('map'),

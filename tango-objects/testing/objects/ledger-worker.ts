@@ -1,4 +1,4 @@
-/** A thread of the test of ledgers: appends numbers to a ledger of its own until it is killed, or fenced. */
+/** A worker for the ledger tests. It appends numbers to its own ledger until it is killed or fenced. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';

@@ -1,4 +1,4 @@
-/** A thread of the test of log maps: writes values over each other until it has, or is killed. */
+/** A worker for the log map tests. It overwrites values until it has finished or is killed. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';

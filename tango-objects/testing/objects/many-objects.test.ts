@@ -1,4 +1,4 @@
-/** Many objects with few changes each: they cost nothing while nothing happens. */
+/** Many objects with few changes each must cost nothing while they are idle. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
@@ -12,7 +12,7 @@ const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
 many.after.each(() => logs.close());
 
 for (const link of LINKS) {
-  many(`idle objects do nothing, and are there at once: ${link}`, async () => {
+  many(`idle objects do no work and are read without messages: ${link}`, async () => {
     const tango = await logs.open({ link });
     const names = Array.from({ length: COUNT }, (_, i) => `c${i}`);
     const counters = await Promise.all(names.map((name) => tango.counter(name)));
@@ -28,7 +28,7 @@ for (const link of LINKS) {
     await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
     for (const { value } of same) assert.type(value, 'number');
     assert.is(counted(), before, 'no message, no sleep, no entry fetched');
-    // Checkpoints hold them all, and a thread that opens one of them reads one of them.
+    // The checkpoint contains all objects, and a thread that opens one object reads only that object.
     await tango.forget(await tango.checkpoint());
     const third = await logs.attach(tango);
     assert.is((await third.counter('c77')).value, 77);

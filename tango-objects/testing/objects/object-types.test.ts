@@ -1,4 +1,7 @@
-/** Classes of objects: which are refused, and that they take no name. */
+/**
+ * Tests application-defined classes: which classes and calls are rejected, and that a rejected class
+ * reserves no name.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -16,7 +19,7 @@ const types = chosen(suite('object types'));
 
 types.after.each(() => logs.close());
 
-/** A sum, with a say in what it is made with. */
+/** A sum whose `apply()` rejects a total above 10. */
 class Sum extends TangoObject<number> {
   #sum = 0;
 
@@ -61,7 +64,7 @@ abstract class Halfway extends TangoObject<number> {
 
 class Plain {}
 
-types('a class of which no object can be made takes no name', async () => {
+types('a class that cannot be instantiated does not reserve the name', async () => {
   const tango = await logs.open();
   const nameless = [class extends Sum {}][0];
   const oddlyNamed = Object.assign(class Odd extends Sum {}, { typeName: 5 });
@@ -97,7 +100,7 @@ types('a class of which no object can be made takes no name', async () => {
   assert.is(await (await tango.object(Sum, 'name')).add(1), 1, 'the name is free');
 });
 
-types('a class that is made with options alone does not hinder a checkpoint', async () => {
+types('a class that requires options does not prevent a checkpoint', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const picky = await tango.object(Picky, 'one', { start: 1 });
@@ -111,7 +114,7 @@ types('a class that is made with options alone does not hinder a checkpoint', as
 });
 
 types(
-  'an operation that apply() refuses is told, changes nothing, and the view goes on',
+  'an operation that apply() rejects reports the error, changes nothing and leaves the view usable',
   async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
@@ -138,7 +141,7 @@ types(
 );
 
 types(
-  'a map that would keep more in a checkpoint(), which is never called, is refused',
+  'rejects a map subclass that overrides checkpoint(), which is never called',
   async () => {
     class Wrong extends TangoMap<string, number> {
       static override readonly typeName: string = 'wrong';
@@ -162,7 +165,7 @@ types(
   },
 );
 
-types('an object that is opened in a body fails the body', async () => {
+types('opening an object inside a transaction fails the transaction', async () => {
   const tango = await logs.open();
   const sum = await tango.object(Sum, 's');
   const body = (): void => {
@@ -190,7 +193,7 @@ class Picked extends TangoObject<readonly unknown[]> {
   protected restore(): void {}
 }
 
-/** Calls something each time that it changes. */
+/** An object that runs a callback on every change. */
 class Telling extends TangoObject<string> {
   static told: (line: string) => void = () => {};
   #lines: string[] = [];
@@ -222,7 +225,7 @@ class Telling extends TangoObject<string> {
   }
 }
 
-types('a change that is an instance of another class is refused, also of a list', async () => {
+types('rejects a change that is a class instance, even of an Array subclass', async () => {
   const tango = await logs.open();
   const lists = await tango.object(Picked, 'lists');
   assert.is(lists.pick([1, 'a']), 2);
@@ -230,7 +233,7 @@ types('a change that is an instance of another class is refused, also of a list'
   assert.is(await codeOf(() => lists.pick(Pair.of<unknown>(1, 'a'))), 'ERR_INVALID_ARGUMENT');
 });
 
-types('what apply() calls plays no change again', async () => {
+types('a call made inside apply() plays no change again', async () => {
   const tango = await logs.open();
   const object = await tango.object(Telling, 'telling');
   const begun: Promise<unknown>[] = [];
@@ -251,13 +254,13 @@ types('what apply() calls plays no change again', async () => {
   assert.equal(object.lines, ['a', 'b']);
 });
 
-types('a call that is refused within apply() leaves the results of others alone', async () => {
+types('a call that is rejected inside apply() does not affect the results of other calls', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const object = await tango.object(Telling, 'telling');
   const theirs = await other.object(Telling, 'telling');
   const within: Promise<string>[] = [];
-  // Its first change is played when a call is made, its second when the calls are sent.
+  // The other client's first change is played when a call is made, and its second when the calls are sent.
   const results = ['first', 'second'].map((own) => {
     Telling.told = () => {};
     theirs.addSync('theirs');

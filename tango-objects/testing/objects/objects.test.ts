@@ -1,4 +1,4 @@
-/** Objects and transactions over the log, by two clients on one thread that take turns. */
+/** Tests objects and transactions with two clients that alternate on one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -16,7 +16,7 @@ const MIB = 1024 * 1024;
 const objects = chosen(suite('objects'));
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
 
-/** Two clients with views of their own. */
+/** Opens two clients with separate views. */
 async function openTwo(options: OpenOptions = {}): Promise<[Tango, Tango]> {
   const tango = await logs.open(options);
   return [tango, await logs.attach(tango)];
@@ -32,7 +32,7 @@ async function twoMaps(options?: OpenOptions) {
 objects.after.each(() => logs.close());
 
 for (const link of LINKS) {
-  objects(`what one client has changed, the other reads at once: ${link}`, async () => {
+  objects(`a change by one client is immediately visible to the other: ${link}`, async () => {
     const [tango, other] = await openTwo({ link });
     const register = await tango.register<number>('r');
     const counter = await tango.counter('c');
@@ -54,7 +54,7 @@ for (const link of LINKS) {
   });
 }
 
-objects('a map does what a Map does, and what several threads need', async () => {
+objects('a map supports the Map API and conditional changes', async () => {
   const { map, same } = await twoMaps();
   await Promise.all([map.set('a', 1), map.set(1, 'one'), map.set('b', undefined)]);
   assert.equal([...same.keys()], ['a', 1, 'b']);
@@ -85,7 +85,7 @@ objects('a map does what a Map does, and what several threads need', async () =>
   assert.equal([same.size, [...same]], [0, []]);
 });
 
-objects('keys may be values of any kind, equal when they look the same', async () => {
+objects('keys can be any value and are compared structurally', async () => {
   const { tango, map, same } = await twoMaps();
   const keys = [
     1,
@@ -119,7 +119,7 @@ objects('keys may be values of any kind, equal when they look the same', async (
   assert.equal([same.has({ a: [1] }), map.deleteSync({ a: [1] })], [false, false]);
 });
 
-objects('changes of one turn share an entry, in order', async () => {
+objects('changes made in one tick share an entry and keep their order', async () => {
   const { tango, map, same } = await twoMaps();
   const before = tango.log.tailSync();
   await Promise.all(Array.from({ length: 100 }, (_, i) => map.set(i % 10, i)));
@@ -127,7 +127,7 @@ objects('changes of one turn share an entry, in order', async () => {
   assert.equal([...same.values()], [90, 91, 92, 93, 94, 95, 96, 97, 98, 99]);
 });
 
-objects('changes of one client take effect in the order in which they were made', async () => {
+objects('the changes of one client take effect in call order', async () => {
   const { map, same } = await twoMaps({ link: 'mailbox' });
   const changes: Promise<void>[] = [];
   for (let i = 0; i < 50; i++) {
@@ -139,7 +139,7 @@ objects('changes of one client take effect in the order in which they were made'
   assert.equal([same.get('key'), same.get('sync')], [49, 40]);
 });
 
-objects('two clients that create one name get one object, whichever is first', async () => {
+objects('two clients that create one name concurrently get the same object', async () => {
   const [tango, other] = await openTwo();
   const [one, two] = await Promise.all([tango.counter('jobs'), other.counter('jobs')]);
   await one.add(1);
@@ -150,7 +150,7 @@ objects('two clients that create one name get one object, whichever is first', a
 });
 
 objects(
-  'an object that is opened late has its whole history, aborted changes left out',
+  'an object that is opened late has its whole history, without aborted changes',
   async () => {
     const { tango, other, map } = await twoMaps();
     const late = await tango.counter('late');
@@ -196,7 +196,7 @@ objects('a commit aborts iff what it has read was changed in between', async () 
   const seen = await third.map('map');
   const aborts = (): void => {
     let isFirst = true;
-    // Aborted by a change of what it has read, each time: its own change never happens.
+    // This transaction aborts because its read is overwritten, so its own change never takes effect.
     const code = other.transactSync(() => {
       same.get('z');
       if (isFirst) seen.setSync('z', 1);
@@ -222,7 +222,7 @@ objects('a commit aborts iff what it has read was changed in between', async () 
   );
 });
 
-objects('the result of a change in a body is read: its key is', async () => {
+objects('using the result of a change in a transaction reads its key', async () => {
   const { tango, map, same } = await twoMaps();
   map.setSync('x', 1);
   let runs = 0;
@@ -254,7 +254,7 @@ objects('absent keys, size and iteration conflict with insertions', async () => 
   }
 });
 
-objects("transactions of one thread are never in each other's way", async () => {
+objects('transactions of one thread never conflict with each other', async () => {
   const { tango, map, same } = await twoMaps();
   map.setSync('n', 0);
   const runs = [0, 0, 0, 0];
@@ -268,7 +268,7 @@ objects("transactions of one thread are never in each other's way", async () => 
   assert.equal(runs, [1, 1, 1, 1]);
 });
 
-objects('what changes nothing appends nothing; a stale read plays nothing', async () => {
+objects('a read-only transaction appends nothing, and a stale read plays nothing', async () => {
   const { tango, map, same } = await twoMaps();
   same.setSync('x', 1);
   const before = tango.log.tailSync();
@@ -301,7 +301,7 @@ objects('what changes nothing appends nothing; a stale read plays nothing', asyn
   assert.is(map.get('x'), 2);
 });
 
-objects('the stale snapshot of a read-write transaction aborts it', async () => {
+objects('a read-write transaction on a stale snapshot is retried', async () => {
   const { tango, map, same } = await twoMaps();
   map.setSync('x', 1);
   same.setSync('x', 5);
@@ -316,7 +316,7 @@ objects('the stale snapshot of a read-write transaction aborts it', async () => 
   assert.equal([runs, same.get('x')], [2, 6]);
 });
 
-objects('a transaction over several objects is seen as a whole', async () => {
+objects('a transaction over several objects is atomic', async () => {
   const { tango, other, map, same } = await twoMaps();
   const counter = await tango.counter('c');
   const counter2 = await other.counter('c');
@@ -342,7 +342,7 @@ objects('a transaction over several objects is seen as a whole', async () => {
 });
 
 objects(
-  'the body sees its own changes, in all ways to read, and they are gone if it throws',
+  'a transaction sees its own changes in every read, and they are rolled back if it throws',
   async () => {
     const { tango, map } = await twoMaps();
     for (const key of ['a', 'b', 'c']) map.setSync(key, key);
@@ -377,7 +377,7 @@ objects(
 );
 
 objects(
-  'promises of changes in a body are settled, and nothing is sent before the end',
+  'async changes in a transaction resolve and are sent with the commit',
   async () => {
     const { tango, map } = await twoMaps();
     const counter = await tango.counter('c');
@@ -391,7 +391,7 @@ objects(
   },
 );
 
-objects('a transaction within another is a part of it', async () => {
+objects('a nested transaction is part of the outer transaction', async () => {
   const { tango, map, same } = await twoMaps();
   tango.transactSync(() => {
     map.setSync('outer', 1);
@@ -416,7 +416,7 @@ objects('a transaction within another is a part of it', async () => {
   );
 });
 
-objects('a body that fails to win tells so, and one that awaits is refused', async () => {
+objects('rejects a transaction that exhausts its retries, is async or has invalid options', async () => {
   const { tango, map, same } = await twoMaps();
   let runs = 0;
   const body = (): void => {
@@ -441,7 +441,7 @@ objects('a body that fails to win tells so, and one that awaits is refused', asy
   assert.is(await codeOf(() => tango.transact(5 as never)), 'ERR_INVALID_ARGUMENT');
 });
 
-objects('too many objects, or too much, is refused before anything is appended', async () => {
+objects('rejects too many objects or too many bytes before appending anything', async () => {
   const tango = await logs.open({ entryBytesMax: 4096 });
   const counters = await Promise.all(Array.from({ length: 33 }, (_, i) => tango.counter(`c${i}`)));
   const map = await tango.map('m');
@@ -459,8 +459,8 @@ objects('too many objects, or too much, is refused before anything is appended',
   assert.is(tango.log.tailSync(), before + 2, '33 objects, at most 32 an entry');
 });
 
-objects('a full log refuses changes, and what is there is read as before', async () => {
-  // With compaction each refusal comes after seconds in which room might come: checkpoint.test.ts.
+objects('a full log rejects changes and still serves reads', async () => {
+  // Compaction is off because it would delay each rejection by seconds. That case is in checkpoint.test.ts.
   const options = { logBytes: 64 * 1024, entryBytesMax: 1024, compaction: false } as const;
   const tango = await logs.open(options);
   const map = await tango.map<number, string>('m');
@@ -474,7 +474,7 @@ objects('a full log refuses changes, and what is there is read as before', async
   assert.is(await codeOf(() => map.setSync(set, 'x'.repeat(500))), 'ERR_LOG_FULL');
 });
 
-objects('entries of the application are none of an object', async () => {
+objects("application entries in an object's stream are not applied to the object", async () => {
   const { tango, map, same } = await twoMaps();
   map.setSync('x', 1);
   const [, entry] = [tango.log.readSync(0), tango.log.readSync(tango.log.tailSync() - 1)];
@@ -488,7 +488,7 @@ objects('entries of the application are none of an object', async () => {
   assert.is(same.versionOf('x'), entry.position);
 });
 
-objects('a hole below the tail is decided, and a trimmed history is told', async () => {
+objects('live views survive a trim without a checkpoint, but new views get ERR_TRIMMED', async () => {
   const { tango, map, same } = await twoMaps({ holeFillMs: 20 });
   map.setSync('x', 1);
   assert.is(map.get('x'), 1);
@@ -519,7 +519,7 @@ class Ledger extends TangoObject<number | 'fail' | 'promise'> {
   protected apply(n: number | 'fail' | 'promise'): unknown {
     if (n === 'fail') throw new Error('apply has failed');
     if (n === 'promise') return Promise.resolve(1);
-    // The object's own reads see the view as it is.
+    // Inside `apply()`, the object's own reads see the current view without syncing.
     this.#sum = this.sum + n;
     return this.#sum;
   }
@@ -533,7 +533,7 @@ class Ledger extends TangoObject<number | 'fail' | 'promise'> {
   }
 }
 
-objects('an object of one’s own takes part in transactions', async () => {
+objects('an application-defined object takes part in transactions', async () => {
   const { tango, other, map } = await twoMaps();
   const [one, two] = [await tango.object(Ledger, 'l'), await other.object(Ledger, 'l')];
   assert.is(await one.add(2), 2);
@@ -555,7 +555,7 @@ objects('an object of one’s own takes part in transactions', async () => {
 
 for (const failure of ['fail', 'promise'] as const) {
   objects(
-    `apply that fails is told with object and position, others go on: ${failure}`,
+    `a failing apply() is reported with object and position, and other objects continue: ${failure}`,
     async () => {
       const { tango, map } = await twoMaps();
       const ledger = await tango.object(Ledger, 'broken');
@@ -575,7 +575,7 @@ for (const failure of ['fail', 'promise'] as const) {
   );
 }
 
-objects('nothing is left under way, or usable, after close', async () => {
+objects('close() settles pending calls and rejects later calls', async () => {
   const tango = await logs.open({ link: 'mailbox' });
   const map = await tango.map<string, number>('m');
   const pending = map.set('x', 1);
@@ -601,7 +601,7 @@ objects('nothing is left under way, or usable, after close', async () => {
 });
 
 for (const link of LINKS) {
-  objects(`closing waits for what was changed before it, large or not: ${link}`, async () => {
+  objects(`close() waits for earlier changes, small and large: ${link}`, async () => {
     const { tango, map } = await twoMaps({ link, entryBytesMax: 4096 });
     const changes = [map.set('small', 1), map.set('large', new Uint8Array(500_000))];
     const closed = tango.close();
@@ -613,7 +613,7 @@ for (const link of LINKS) {
 
 for (const link of LINKS) {
   objects(
-    `a thousand transactions of one thread on one key at once all commit: ${link}`,
+    `a thousand concurrent transactions of one thread on one key all commit: ${link}`,
     async () => {
       const { map, same } = await twoMaps({ link, logBytes: 16 * MIB });
       const add = (one: TangoMap<unknown, unknown>): Promise<unknown> =>
@@ -624,7 +624,7 @@ for (const link of LINKS) {
   );
 }
 
-objects('what a body changes by a promise, and that fails, fails the body', async () => {
+objects('a failed async change inside a transaction fails the transaction', async () => {
   const { tango, map } = await twoMaps();
   const counter = await tango.counter('c');
   const failing: [string, () => unknown][] = [
@@ -644,7 +644,7 @@ objects('what a body changes by a promise, and that fails, fails the body', asyn
 });
 
 inLongRun(objects)(
-  'the sequencer dies in the middle of transactions: each has one effect',
+  'each transaction takes effect exactly once when the sequencer is killed',
   async () => {
     const { tango, other, map, same } = await twoMaps({ link: 'mailbox', actorThreads: 2 });
     const counter = await tango.counter('c');

@@ -1,10 +1,13 @@
-/** For tests: a worker thread that pushes to a queue, or takes from it, until it is killed or told to end. */
+/** A worker that pushes to a queue or takes from it, until it is killed or receives END_MARK. */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach, type Tango, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import type { TangoQueue } from '../../queue/tango-queue.ts';
 
-/** `producer` tells each element once it is in the log, `taker` once it was given, `mover` moves to a map. */
+/**
+ * A `producer` reports each element once it is in the log, and a `taker` once it has received it. A `mover`
+ * moves elements to a map.
+ */
 export type QueueRole = 'producer' | 'taker' | 'mover';
 
 export interface QueueWorkerData {
@@ -12,16 +15,16 @@ export interface QueueWorkerData {
   readonly link: 'mailbox' | 'direct';
   readonly role: QueueRole;
   readonly queue: string;
-  /** How often an element was moved. */
+  /** The name of the map that counts how often each element was moved. */
   readonly moved: string;
-  /** Producer: what it pushes, from `first` up to `end`, exclusive. */
+  /** A producer pushes the numbers in [first, end). */
   readonly first: number;
   readonly end: number;
 }
 
-/** Told before any element. */
+/** Posted before any element. */
 export const READY = -1;
-/** Ends the thread that takes it. */
+/** Stops the worker that takes it. */
 export const END_MARK = -2;
 
 async function produce(queue: TangoQueue<number>, { first, end }: QueueWorkerData): Promise<void> {
@@ -39,7 +42,7 @@ async function takeAll(queue: TangoQueue<number>): Promise<void> {
   }
 }
 
-/** Exactly once: the element is in the map in the same moment in which it leaves the queue. */
+/** Moves each element exactly once: one transaction removes it from the queue and adds it to the map. */
 async function moveAll(tango: Tango, queue: TangoQueue<number>, name: string): Promise<void> {
   const moved = await tango.map<number, number>(name);
   const move = (): number | undefined => {
@@ -48,7 +51,7 @@ async function moveAll(tango: Tango, queue: TangoQueue<number>, name: string): P
     moved.setSync(element, (moved.get(element) ?? 0) + 1);
     return element;
   };
-  // From here on something comes, even if it has come by the time it is waited for.
+  // Open the feed first, so that a push is not missed if it happens before the wait.
   const changes = tango.changes({ objects: [queue.name] })[Symbol.asyncIterator]();
   for (;;) {
     const element = await tango.transact(move);
@@ -67,7 +70,7 @@ async function run(data: QueueWorkerData): Promise<void> {
     else if (data.role === 'taker') await takeAll(queue);
     else await moveAll(tango, queue, data.moved);
   } catch (error) {
-    // The test has failed, and says why.
+    // ERR_CLOSED means that the test has already failed and reports its own error.
     if (!(error instanceof TangoError) || error.code !== 'ERR_CLOSED') throw error;
   } finally {
     await tango.close();

@@ -1,4 +1,7 @@
-/** Ranges and iterators, in what contracts cannot show: they take each result at once. */
+/**
+ * Tests the behaviour of ranges and iterators that the contracts cannot cover, because they consume each
+ * result immediately.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -15,7 +18,7 @@ ranges.after.each(() => logs.close());
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);
 const keysOf = (entries: Iterable<[unknown, unknown]>) => Array.from(entries, ([key]) => key);
 
-/** An object of rising numbers, of which the lowest is dropped. */
+/** An object that holds ascending numbers, with functions to add a number and to drop the lowest. */
 type Line = [
   object: { name: string; values(): IterableIterator<unknown> },
   add: (n: number) => unknown,
@@ -38,7 +41,7 @@ async function linesOf(tango: Tango): Promise<Line[]> {
 }
 
 ranges(
-  'an iterator shows the moment of its call, also one in a body that was taken back',
+  'an iterator is a snapshot, even if it was created in a transaction that was rolled back',
   async () => {
     const tango = await logs.open();
     for (const [object, add, drop] of await linesOf(tango)) {
@@ -78,7 +81,7 @@ inLongRun(ranges)('an iterator copies no more than it delivers', async () => {
   }
 });
 
-ranges('a prefix is of a string, of bytes or of an array', async () => {
+ranges('a prefix can be a string, bytes or an array', async () => {
   const map = await (await logs.open()).sortedMap('m');
   const bytes = [[1], [1, 255], [1, 255, 255], [2]].map((one) => Uint8Array.from(one));
   const arrays = [['a'], ['a', null], ['a', [[]]], ['ab']];
@@ -93,7 +96,7 @@ ranges('a prefix is of a string, of bytes or of an array', async () => {
   );
 });
 
-ranges('seek goes both ways within the bounds, the limit and the moment', async () => {
+ranges('seek moves in both directions within the bounds, the limit and the snapshot', async () => {
   const tango = await logs.open();
   for (const kind of MAP_KINDS) {
     const map = await openMap(tango, kind);
@@ -109,7 +112,7 @@ ranges('seek goes both ways within the bounds, the limit and the moment', async 
   }
 });
 
-ranges('clearing a range is one change, which indexes follow', async () => {
+ranges('clearing a range is one change and updates the indexes', async () => {
   const tango = await logs.open();
   const map = await tango.sortedMap<number, number>('m', { indexes: { odd: (n) => n % 2 } });
   tango.transactSync(() => numbers(0, 300).map((n) => map.setSync(n, n)));
@@ -120,7 +123,7 @@ ranges('clearing a range is one change, which indexes follow', async () => {
   assert.equal(await changesOf(tango, 'm', from), [{ clearRange: { gt: 1, lt: 298 } }]);
 });
 
-ranges('an index has no ranges while it has a value without order, or a failure', async () => {
+ranges('an index rejects range queries while it contains an unordered value or an error', async () => {
   const indexes = { tag: { each: (tags: unknown) => tags as unknown[] } };
   const map = await (await logs.open()).map('m', { indexes });
   await Promise.all([map.set(1, new Set(['x', ['y'], undefined])), map.set(2, null)]);
@@ -132,7 +135,7 @@ ranges('an index has no ranges while it has a value without order, or a failure'
   }
 });
 
-ranges('bad options are refused, and clear nothing', async () => {
+ranges('rejects invalid options and clears nothing', async () => {
   const tango = await logs.open();
   const [plain, sorted] = [
     await tango.map('p'),
@@ -167,7 +170,7 @@ ranges('bad options are refused, and clear nothing', async () => {
   assert.equal([plain.size, sorted.size], [1, 1]);
 });
 
-ranges('iterators of keys and values can be ended', async () => {
+ranges('key and value iterators support return()', async () => {
   const tango = await logs.open();
   const [map, set] = [await tango.map('m', { values: 'log' }), await tango.set('s')];
   await Promise.all([map.set(1, 1), set.add(1)]);

@@ -1,4 +1,7 @@
-/** What a later version may write is ERR_UNSUPPORTED for every built-in object, and is never lost. */
+/**
+ * Data written by a later version must cause ERR_UNSUPPORTED in every built-in object, and must never be
+ * lost.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -45,7 +48,9 @@ const NO_NAMES = {
   free: [],
 };
 
-/** For each type: operations with an unknown code or a further field, and states, as lists of slices. */
+/**
+ * For each type, operations with an unknown code or an extra field, and unknown states as lists of slices.
+ */
 const LATER: readonly [type: ObjectType<unknown>, operations: unknown[], states: unknown[][]][] = [
   [
     TangoMap,
@@ -134,7 +139,7 @@ function failureAfter(type: ObjectType<unknown>, operation: unknown): TangoError
 }
 
 for (const [type, operations, states] of LATER) {
-  unknown(`${type.name} refuses them in apply(), in a feed and in a state`, () => {
+  unknown(`${type.name} rejects unknown data in apply(), in a feed and in a state`, () => {
     for (const operation of operations) {
       const failure = failureAfter(type, operation);
       assert.ok(isUnknown(failure), `${JSON.stringify(operation)}: ${failure}`);
@@ -151,7 +156,7 @@ for (const [type, operations, states] of LATER) {
 }
 
 unknown(
-  'a map refuses the operations of other kinds of map, and unknown options of a range',
+  'a map rejects the operations of other kinds of map, and unknown range options',
   () => {
     assert.ok(isUnknown(failureAfter(TangoMap, [11, { gte: 1 }, 0])));
     assert.ok(isUnknown(failureAfter(TangoSortedMap, [5, 'k', 1, 0, 0, 0])));
@@ -159,7 +164,7 @@ unknown(
   },
 );
 
-unknown('records, checkpoint records, states and values have no unknown kinds', () => {
+unknown('rejects unknown kinds of records, checkpoint records, states and values', () => {
   assert.throws(() => decodeRecord(Uint8Array.of(99), 7), isUnknown);
   const laterVersion = new Uint8Array(15).fill(2, 0, 1);
   assert.throws(() => readBatch(RecordReader.over(laterVersion, 7)), isUnknown);
@@ -174,7 +179,7 @@ unknown('records, checkpoint records, states and values have no unknown kinds', 
   assert.ok(isUnknown(player.failure()));
 });
 
-/** Stands for a later version of the map, which knows every operation. */
+/** Simulates a later version of the map that knows every operation. */
 class LaterMap extends TangoObject {
   static readonly typeName = 'map';
   #operations: unknown[] = [];
@@ -194,7 +199,7 @@ class LaterMap extends TangoObject {
 
 for (const isOpen of [true, false]) {
   const where = isOpen ? 'has the object open' : 'does not have the object open';
-  unknown(`a checkpoint preserves them, if its thread ${where}`, async () => {
+  unknown(`a checkpoint preserves unknown operations if its thread ${where}`, async () => {
     const tango = await logs.open();
     const map = await (isOpen ? tango : await logs.attach(tango)).map('map');
     const other = await tango.map('other');
@@ -216,7 +221,7 @@ for (const isOpen of [true, false]) {
   });
 }
 
-unknown('one in the directory stops the opening of objects, and checkpoints', async () => {
+unknown('an unknown directory operation prevents opening objects and writing checkpoints', async () => {
   const tango = await logs.open();
   await tango.map('map');
   logs.add(await attachScripted(tango.handle)).write(updateOf(DIRECTORY_ID, { rename: 'map' }));

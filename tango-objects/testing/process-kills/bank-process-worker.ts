@@ -1,6 +1,6 @@
 /**
- * For tests: a process that opens a log on disk, says what it finds, and works with several threads until it
- * is killed, or told to close the log. Its threads have the same entry.
+ * A process that opens an on-disk log, reports what it finds, and runs a workload in several threads until
+ * it is killed or asked to close the log. Its worker threads run this same file.
  */
 import { once } from 'node:events';
 import { writeSync } from 'node:fs';
@@ -24,13 +24,13 @@ import { type Found, type Placed, type Report, STREAM, textOf } from './report.t
 export interface ProcessOrder {
   readonly options: OpenOptions;
   readonly seed: number;
-  /** How each thread reaches the log; the first is that of the main thread. */
+  /** The link of each thread, starting with the main thread. */
   readonly links: readonly LinkKind[];
-  /** Tellers of each thread. */
+  /** The number of tellers per thread. */
   readonly tellers: number;
-  /** Whether the main thread writes checkpoints and trims the log, as fast as it can. */
+  /** Whether the main thread checkpoints and trims the log continuously. */
   readonly trims: boolean;
-  /** Milliseconds from one death of the journal's thread to the next; 0: it is not killed. */
+  /** The interval between kills of the journal thread, in milliseconds. 0 disables the kills. */
   readonly journalMs: number;
 }
 
@@ -38,10 +38,10 @@ interface ThreadOrder extends ProcessOrder {
   readonly thread: number;
 }
 
-/** Where the parent reads, in the order of what happened. */
+/** The file descriptor from which the parent reads the reports in order. */
 const REPORTS = 4;
 
-/** From whichever thread: a short line is written whole, or not at all. */
+/** Writes a report from any thread. A short line is written atomically. */
 function tell(report: Report): void {
   writeSync(REPORTS, `${JSON.stringify(report)}\n`);
 }
@@ -77,7 +77,10 @@ async function runProcess(order: ProcessOrder): Promise<void> {
   process.disconnect();
 }
 
-/** False: the journal had just been killed, and this thread has blocked, even if only in a read. */
+/**
+ * Checkpoints and trims. Resolves to false if this thread blocked, even in a read, just after the journal
+ * was killed.
+ */
 async function trimmed(tango: Tango): Promise<boolean> {
   try {
     await tango.forget(await tango.checkpoint());
@@ -88,12 +91,12 @@ async function trimmed(tango: Tango): Promise<boolean> {
   }
 }
 
-/** A thread that waits for the disk goes on with its successor. */
+/** Kills the journal repeatedly. A thread that is waiting for the disk continues with the new journal. */
 async function killJournals(tango: Tango, ms: number, isOver: () => boolean): Promise<void> {
   while (ms > 0 && !isOver()) {
     await new Promise((resolve) => setTimeout(resolve, ms));
     await tango.kill('journal');
-    // One that dies before it serves a thread helps none.
+    // Let the new journal serve a flush before the next kill, so that the workload makes progress.
     await tango.flush();
   }
 }
@@ -107,7 +110,7 @@ async function find(tango: Tango, bank: KeptBank, openMs: number): Promise<Found
     entries.push([position, textOf(payload)]);
   }
   const { balances, tellers, counter } = bank;
-  // The threads that held it, or waited for it, are dead.
+  // The threads that held the lock or waited for it are dead, so it must be free.
   const hold = await bank.lock.acquire();
   const readMs = tango.stats().disk?.recovered?.ms ?? 0;
   await hold.release();
@@ -147,7 +150,10 @@ async function work(bank: KeptBank, order: ThreadOrder, isOver: () => boolean): 
 if (isMainThread) void runProcess(JSON.parse(process.argv[2]) as ProcessOrder);
 else void runThread(workerData as ThreadOrder, parentPort as MessagePort);
 
-/** As in trimmed(): a read of the owner waits for its earlier changes. That client ends, as if killed. */
+/**
+ * Ignores the error described at `trimmed()`, which a read by the owner can get while waiting for its
+ * earlier changes. That teller stops as if it had been killed.
+ */
 function unlessJournalAway(error: Error): void {
   if (!error.message.startsWith('the journal starts again')) throw error;
 }

@@ -1,6 +1,6 @@
 /**
- * Work on a log that is kept on disk, by threads that may be killed at any moment: what is about to be
- * changed is told before, and what was acknowledged after it.
+ * A bank workload on an on-disk log for threads that may be killed at any moment. Each change is reported
+ * before it starts and again after it is acknowledged.
  */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
@@ -26,13 +26,13 @@ const WORKS: readonly Work[] = [
   'count',
   'lock',
 ];
-/** How often a thread does something with a call that blocks it. */
+/** The probability of using a synchronous call. */
 const BLOCKING = 0.1;
-/** So that the log's memory, and the segments of its file, are used again soon. */
+/** Payloads are large enough that the log's memory and file segments are soon reused. */
 const REPEATS_MAX = 160;
 
 interface Hours {
-  /** Whether some of the calls may block the thread. */
+  /** Whether synchronous calls are allowed. */
   readonly blocks: boolean;
   readonly isOver: () => boolean;
 }
@@ -68,7 +68,7 @@ export class KeptBank {
     });
   }
 
-  /** Opens the accounts, if there are none. */
+  /** Creates the accounts if they do not exist. */
   async found(): Promise<void> {
     if (this.balances.size > 0) return;
     await this.#tango.transact(() => {
@@ -77,7 +77,7 @@ export class KeptBank {
     this.#tell({ kind: 'founded' });
   }
 
-  /** `teller` is the name of no other client. */
+  /** Runs random operations until `isOver()`. `teller` must be a unique name. */
   async work(teller: string, random: Random, { blocks: mayBlock, isOver }: Hours): Promise<void> {
     for (let number = (this.tellers.get(teller) ?? 0) + 1; !isOver(); ) {
       const what = random.pick(WORKS);
@@ -116,7 +116,7 @@ export class KeptBank {
     this.#tell({ kind: 'appended', text, position });
   }
 
-  /** At the last entry there is: a client may be waiting for the disk with it. */
+  /** Reads the last entry, which may not be durable yet. */
   async #look(): Promise<void> {
     const { log } = this.#tango;
     const position = log.tailSync() - 1;

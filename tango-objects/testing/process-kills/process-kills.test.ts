@@ -1,7 +1,7 @@
 /**
- * Processes that work on a log on disk, one after the other in the same directory, each killed at any moment:
- * the next one has to find what was acknowledged. KILLS= has as many, SEED= repeats one history, with other
- * moments: those are the machine's.
+ * Successive processes work on an on-disk log in the same directory, and each is killed at a random moment.
+ * The next process must find everything that was acknowledged. `KILLS=` sets the number of kills. `SEED=`
+ * reproduces a run, but not its timing.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,12 +21,12 @@ import { ToldChanges } from './told-changes.ts';
 
 const KILLS = amount('KILLS', { short: 1, long: 40 });
 const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
-/** In one directory. */
+/** The number of kills in one directory. */
 const KILLS_IN_A_ROW = 25;
 const DEADLINE_MS = 30_000;
 const ENTRY = new URL(`./bank-process-worker${extname(import.meta.url)}`, import.meta.url);
 const REPORTS = 4;
-/** Of the processes, how many are killed while they open the log, and how many close it. */
+/** The fractions of processes that are killed while opening the log, and that close it normally. */
 const WHILE_OPENING = 0.1;
 const CLOSED = 0.05;
 
@@ -40,7 +40,7 @@ const kills = suite('process kills');
 
 interface Life {
   readonly child: ChildProcess;
-  /** Resolves once there is such a report, or to false if the process ends without. */
+  /** Resolves to true once a report of this kind has arrived, or to false if the process exits first. */
   readonly told: (kind: Report['kind']) => Promise<boolean>;
   readonly ended: Promise<void>;
 }
@@ -156,9 +156,9 @@ function rest(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-kills('lose nothing that was acknowledged, and make nothing up', async () => {
+kills('killed processes lose no acknowledged change and leave no change that was never made', async () => {
   let acknowledged = 0;
-  // On a busy machine the first ones may be killed before they have done anything.
+  // On a busy machine, the first processes may be killed before they have done anything.
   const isOver = (killed: number): boolean => killed >= KILLS && acknowledged > 0;
   for (let killed = 0, seed = SEED; !isOver(killed); killed += KILLS_IN_A_ROW, seed++) {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-kills-'));

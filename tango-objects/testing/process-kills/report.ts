@@ -1,47 +1,47 @@
-/** What a process that will be killed says about a log that is kept on disk, a line each. */
+/** The reports, one per line, that a process sends about an on-disk log before it is killed. */
 
 export interface Transfer {
   readonly teller: string;
-  /** 1, 2, 3 … for each teller, which makes one at a time. */
+  /** Counts from 1 for each teller. A teller makes one transfer at a time. */
   readonly number: number;
   readonly from: number;
   readonly to: number;
   readonly amount: number;
 }
 
-/** The last transfer of a teller, and the version of the key that says so. */
+/** A teller's last transfer, and the version of the key that records it. */
 export type TellerState = readonly [teller: string, number: number, version: number];
 
 export type Placed = readonly [position: number, text: string];
 
-/** What a process finds when it opens the log. */
+/** The state that a process finds when it opens the log. */
 export interface Found {
-  /** Empty: they were not opened yet. */
+  /** Empty if the accounts have not been created yet. */
   readonly balances: readonly number[];
   readonly tellers: readonly TellerState[];
   readonly counter: number;
-  /** Everything below it is trimmed. */
+  /** Everything below this position is trimmed. */
   readonly trimMark: number;
   readonly tail: number;
   readonly entries: readonly Placed[];
-  /** Of a lock that was free, as every lock of the dead has to be. */
+  /** The token from acquiring the lock, which must be free because its earlier holders are dead. */
   readonly token: number;
-  /** Milliseconds that opening took. */
+  /** The duration of `open()` in milliseconds. */
   readonly openMs: number;
-  /** Of these, for reading the store. */
+  /** The part of `openMs` spent reading the store. */
   readonly readMs: number;
 }
 
 export type Report =
   | { readonly kind: 'opens' }
   | { readonly kind: 'found'; readonly found: Found }
-  /** The accounts are there. */
+  /** The accounts have been created. */
   | { readonly kind: 'founded' }
   | { readonly kind: 'transfers'; readonly transfer: Transfer }
   | { readonly kind: 'transferred'; readonly teller: string; readonly version: number }
   | { readonly kind: 'appends'; readonly text: string }
   | { readonly kind: 'appended'; readonly text: string; readonly position: number }
-  /** Read while it may not have been on the disk yet. */
+  /** An entry that was read, possibly before it was durable. */
   | { readonly kind: 'seen'; readonly text: string; readonly position: number }
   | { readonly kind: 'counts' }
   | { readonly kind: 'counted'; readonly sum: number }
@@ -53,18 +53,18 @@ export type Tell = (report: Report) => void;
 
 export const ACCOUNTS = 8;
 export const OPENING_BALANCE = 100;
-/** Of the entries that are appended to the log itself. */
+/** The stream of the entries that are appended directly to the log. */
 export const STREAM = 7;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The payload of an entry: a text that ends with a number, as often as that. */
+/** Returns an entry's payload: `text`, repeated as many times as the number at its end. */
 export function payloadOf(text: string): Uint8Array {
   return encoder.encode(text.repeat(Number(text.slice(text.indexOf(' ') + 1, -1))));
 }
 
-/** Throws if it is not as payloadOf() has made it. */
+/** Returns the text of a payload. Throws unless the payload matches `payloadOf()`. */
 export function textOf(payload: Uint8Array): string {
   const all = decoder.decode(payload);
   const [text] = /^\S+ \d+;/.exec(all) ?? [''];

@@ -6,7 +6,7 @@ import { ToldChanges } from './told-changes.ts';
 const FIRST: Transfer = { teller: 'a', number: 1, from: 0, to: 1, amount: 5 };
 const SECOND: Transfer = { teller: 'a', number: 2, from: 1, to: 2, amount: 7 };
 
-/** One transfer, append and sum that were acknowledged, and one of each that was not. */
+/** One acknowledged transfer, append and increment, and one of each that was not acknowledged. */
 const LIFE: readonly Report[] = [
   { kind: 'founded' },
   { kind: 'transfers', transfer: FIRST },
@@ -53,7 +53,7 @@ const finds = (found: Partial<Found>, from = LEAST): Report => {
   return { kind: 'found', found: { ...from, ...found } };
 };
 
-changes('what was begun is there or not, once and for all', () => {
+changes('an unacknowledged change may be present or absent, but the first finding is final', () => {
   assert.is(after(finds({})).landed, 0);
   assert.is(after(finds({}, MOST)).landed, 2);
   assert.is(after(finds({ entries: [], trimMark: 5 })).trimMark, 5);
@@ -61,7 +61,7 @@ changes('what was begun is there or not, once and for all', () => {
   refuses(/no other: a 2@6, found 1@3/, finds({}, MOST), finds({ token: 10 }));
 });
 
-changes('tells what is missing, and what no client has made', () => {
+changes('detects missing changes and changes that no client made', () => {
   refuses(/no other: a 1@3, found 0@-1/, finds({ tellers: [] }));
   refuses(/what transfers make/, finds({ balances: MOST.balances }));
   refuses(/acknowledged is there: position=4/, finds({ entries: [] }));
@@ -71,7 +71,7 @@ changes('tells what is missing, and what no client has made', () => {
   refuses(/every sum that was told counts/, finds({ counter: 3 }));
 });
 
-changes('tells a number that is given again', () => {
+changes('detects reused tokens, sums, versions and positions', () => {
   refuses(/tokens go on: 8, then 8/, { kind: 'locked', token: 8 });
   refuses(/a sum is told once: 1/, { kind: 'counted', sum: 1 });
   refuses(/versions go on: 3, then 3/, { kind: 'transferred', teller: 'a', version: 3 });

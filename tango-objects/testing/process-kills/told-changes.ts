@@ -1,6 +1,6 @@
 /**
- * What processes have told of a log, one after the other, and so what the next one may find: everything that
- * was acknowledged, nothing that no client began, and no number twice.
+ * Tracks the reports of successive processes and checks what each new process finds: everything that was
+ * acknowledged, nothing that no client started, and no reused numbers.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import {
@@ -16,26 +16,32 @@ interface Teller {
   /** The last transfer that is known to have taken effect. */
   number: number;
   version: number;
-  /** Begun after that. */
+  /** The next transfer, if it has started but is not acknowledged. */
   open: Transfer | undefined;
 }
 
 export class ToldChanges {
-  /** Acknowledged since the beginning. */
+  /** The total number of acknowledged changes. */
   acknowledged = 0;
-  /** Begun when a process was killed, and in the log all the same. */
+  /** The number of changes that were in flight at a kill and reached the log anyway. */
   landed = 0;
   trimMark = 0;
   #isFounded = false;
   #balances: number[] = [];
   readonly #tellers = new Map<string, Teller>();
-  /** What is at a position for ever: it was told, or found. */
+  /** The entries that are permanent because they were acknowledged or found after a restart. */
   #placed = new Map<number, string>();
-  /** What a client has seen at a position: if it is not there any more, nothing else is either. */
+  /**
+   * The entries that a client has read. Such an entry may be lost, but its position must never hold another
+   * entry.
+   */
   #seen = new Map<number, string>();
-  /** Texts that were begun, and have no position yet. */
+  /** The texts whose appends have started and that have no position yet. */
   #begun = new Set<string>();
-  /** Of the counter, when the process began; what it was told since, and how often it has begun to add. */
+  /**
+   * The counter's value at process start, the sums acknowledged since, and the number of increments
+   * started.
+   */
   #sum = 0;
   readonly #sums = new Set<number>();
   #counts = 0;
@@ -132,7 +138,10 @@ export class ToldChanges {
     this.#token = token;
   }
 
-  /** A new process: what the one before has begun is there now, or never will be. */
+  /**
+   * Checks what a new process found. A change that the previous process started is now either present or
+   * lost for good.
+   */
   #find(found: Found): void {
     if (found.balances.length > 0 && !this.#isFounded) this.#found();
     this.#findTransfers(found);

@@ -1,4 +1,4 @@
-/** For tests: a thread that owns a log and ends when asked, or one that blocks in calls on that log. */
+/** A worker that either owns a log and exits on request, or makes blocking calls on that log. */
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach, type OpenOptions, open, TangoError, type TangoHandle } from 'tangolog';
@@ -25,7 +25,10 @@ async function own(options: OpenOptions): Promise<void> {
   });
 }
 
-/** Reports how the loop ends, and then how later calls end. Its event loop does not turn in between. */
+/**
+ * Loops over a blocking call without yielding to the event loop. Reports the error code of the loop and of
+ * later calls.
+ */
 async function block(handle: TangoHandle, call: BlockingCall): Promise<void> {
   const tango = await attach(handle);
   const map = await tango.map<number, number>('orders');
@@ -59,7 +62,8 @@ async function block(handle: TangoHandle, call: BlockingCall): Promise<void> {
 }
 
 /**
- * Computes until the test opens the gate, lets its event loop turn so many times, and then blocks in a call.
+ * Spins until the test opens the gate, yields to the event loop `turns` times, and then makes a blocking
+ * call.
  */
 async function blockLater(handle: TangoHandle, turns: number): Promise<void> {
   const map = await (await attach(handle)).map('orders');

@@ -1,4 +1,4 @@
-/** No call waits for ever for a log that has ended, however its owner has ended. */
+/** No call may wait forever on a log whose owner is gone, regardless of how the owner exited. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +25,7 @@ const CASES: readonly Case[] = [
   ['exit', 'transactSync', { isOnDisk: true }],
   ['return', 'transactSync', { link: 'mailbox' }],
   ['terminate', 'setSync', {}],
-  // These appends need no other thread, and would fit into the log for minutes.
+  // These appends need no other thread, and the log has enough space for minutes of them.
   ['terminate', 'slowAppendSync', {}],
   ['close', 'transactSync', { isOnDisk: true }],
 ];
@@ -34,7 +34,7 @@ const endingOwner = suite('an owner that ends');
 
 for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;
-  endingOwner(`by ${ending} ends a loop of ${call} in another thread, ${where}`, async () => {
+  endingOwner(`an owner that exits by ${ending} ends a ${call} loop in another thread, ${where}`, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
     const workers: Worker[] = [];
     const start = (workerData: EndingData): Worker => {
@@ -61,7 +61,7 @@ for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
 }
 
 // Node reports a closed socket in steps, and a call may block between any two of them.
-endingOwner('ends a blocking call whenever the event loop of its thread last turned', async () => {
+endingOwner("an owner's exit ends a blocking call regardless of its thread's last event-loop tick", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
   const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
   const [handle] = await once(owner, 'message');
@@ -79,7 +79,7 @@ endingOwner('ends a blocking call whenever the event loop of its thread last tur
   }
 });
 
-endingOwner('aborts the signals of the locks that other threads hold', async () => {
+endingOwner('closing the owner aborts the signals of locks that other threads hold', async () => {
   const tango = await open({ logBytes: 2 ** 20 });
   const other = await attach(tango.handle);
   const [first, second] = [await other.lock('first'), await other.lock('second')];

@@ -1,4 +1,7 @@
-/** A thread that has lost its session learns it before it does harm: LockHold. */
+/**
+ * A thread that has lost its session must get an error before any of its changes takes effect. See
+ * `LockHold`.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { extname } from 'node:path';
@@ -27,7 +30,10 @@ const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
 
 expired.after.each(() => logs.close());
 
-/** Ends the client's session, as others do that find that its thread stands, and die before they tell. */
+/**
+ * Resolves to a function that ends the client's session, like a thread that detects a stall and dies before
+ * announcing it.
+ */
 async function expiryOf(tango: Tango): Promise<() => void> {
   const { threads, views } = new LogMemory(tango.handle.buffers);
   const { session } = await tango.namespace('to know the session');
@@ -47,7 +53,7 @@ async function beats(tango: Tango): Promise<void> {
   await tango.sync();
 }
 
-expired('the next change is refused, once, of whatever kind it is', async () => {
+expired('the next change of any kind is rejected, exactly once', async () => {
   const { tango, expire } = await opened();
   const lock = await tango.lock('l');
   const map = await tango.map<string, number>('map');
@@ -79,7 +85,7 @@ expired('the next change is refused, once, of whatever kind it is', async () => 
 });
 
 for (const who of ['another thread', 'the thread itself']) {
-  expired(`${who} finds out after a death before the notice`, async () => {
+  expired(`${who} finds out after a death that prevented the notice`, async () => {
     const tango = await logs.open();
     const other = await logs.attach(tango);
     const theirs = await other.lock('l');
@@ -87,7 +93,7 @@ for (const who of ['another thread', 'the thread itself']) {
     const hold = await (await tango.lock('l')).acquire();
     const { session } = await tango.namespace('to know the session');
     const { threads } = new LogMemory(tango.handle.buffers);
-    // It raises no notice.
+    // This table does not send notices.
     const views = new ViewTable(tango.handle.buffers.views);
     const places = Array.from({ length: threads.count }, (_, thread) => thread);
     const own = places.find((one) => threads.incarnation(one) === incarnationOf(session ?? 0));
@@ -103,13 +109,13 @@ for (const who of ['another thread', 'the thread itself']) {
   });
 }
 
-expired('what was changed before the thread could know is refused with it', async () => {
+expired('changes made before the thread could know of the loss are rejected too', async () => {
   const { tango, expire } = await opened();
   const map = await tango.map<string, number>('map');
   const hold = await (await tango.lock('l')).acquire();
   const made = [map.set('a', 1), map.set('b', 1)];
   const released = hold.release();
-  // A long computation in the same turn.
+  // Simulate a long computation in the same tick.
   expire();
   const codes = await Promise.all(made.map((one) => codeOf(() => one)));
   assert.equal(codes, ['ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED']);
@@ -118,7 +124,7 @@ expired('what was changed before the thread could know is refused with it', asyn
   await map.set('c', 1);
 });
 
-expired('a transaction that was called before is refused, however late its body runs', async () => {
+expired('a transaction called before the loss is rejected, even if its function runs afterwards', async () => {
   const { tango, expire } = await opened({ link: 'mailbox' });
   const map = await tango.map<string, number>('map');
   await (await tango.lock('l')).acquire();
@@ -129,7 +135,7 @@ expired('a transaction that was called before is refused, however late its body 
   assert.is(map.has('b'), false);
 });
 
-expired('what is granted afterwards belongs to the next session, and stays', async () => {
+expired('locks and nodes acquired after the loss belong to the next session and survive', async () => {
   const { tango, expire } = await opened({ sessionTimeoutMs: 200 });
   const other = await logs.attach(tango);
   const [one, two] = [await tango.lock('one'), await tango.lock('two')];
@@ -150,17 +156,17 @@ expired('what is granted afterwards belongs to the next session, and stays', asy
   assert.equal(nodes.children('/'), ['f']);
 });
 
-expired('what was asked for by a session that has ended just then is asked for again', async () => {
+expired('a lock request from a session that has just ended is retried', async () => {
   const tango = await logs.open({ sessionTimeoutMs: 200 });
   await tango.lock('l');
   const client = logs.add(await attachScripted(tango.handle));
   const lock = await client.lock('l');
   const expire = await expiryOf(client);
   for (const way of [() => lock.acquire(), () => lock.tryAcquire()]) {
-    // AFTER the thread has looked whether its session goes on.
+    // Expire the session AFTER the thread has checked it.
     client.aroundAppend(FIRST_OBJECT_ID, { before: expire });
     let hold = await way();
-    // In its own way, until a thread has said in the log that the first session has ended.
+    // The old request blocks the lock until some thread logs the end of the first session.
     while (hold === undefined) hold = await way();
     await beats(client);
     assert.ok(hold.isHeld);
@@ -168,7 +174,7 @@ expired('what was asked for by a session that has ended just then is asked for a
   }
 });
 
-expired('a signal tells of a lock that is lost, and not of one that is released', async () => {
+expired('the signal aborts for a lost lock, but not for a released lock', async () => {
   const { tango, expire } = await opened();
   const names = ['asked', 'released', 'transact', 'late', 'lost'];
   const locks = await Promise.all(names.map((name) => tango.lock(name)));
@@ -194,7 +200,7 @@ expired('a signal tells of a lock that is lost, and not of one that is released'
 });
 
 expired(
-  'a thread that has lost nothing, or has heard of all of it, is refused nothing',
+  'no change is rejected if the thread held nothing or already knows of every loss',
   async () => {
     const { tango, expire } = await opened();
     const other = await logs.attach(tango);
@@ -214,7 +220,7 @@ expired(
   },
 );
 
-inLongRun(expired)('a process that is stopped as a whole loses nothing', async () => {
+inLongRun(expired)('a process that is suspended as a whole loses no locks', async () => {
   const child = spawn(process.execPath, [fileURLToPath(STOPPED_PROCESS)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
@@ -227,7 +233,7 @@ inLongRun(expired)('a process that is stopped as a whole loses nothing', async (
     child.kill('SIGSTOP');
     await new Promise((resolve) => setTimeout(resolve, 1500));
     child.kill('SIGCONT');
-    // Others would have noticed by then.
+    // Give the other threads enough time to detect a stall.
     await new Promise((resolve) => setTimeout(resolve, 300));
     child.stdin.write('go on');
     assert.is(await said(), 'held by 1');

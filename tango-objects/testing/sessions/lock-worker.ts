@@ -1,4 +1,4 @@
-/** For tests: a worker thread that holds a lock, again and again or until something happens to it. */
+/** A worker that acquires a lock repeatedly, or holds it until it is killed, stalls or closes. */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
@@ -9,8 +9,8 @@ export interface LockOrder {
   readonly lock: string;
   readonly permits?: number;
   /**
-   * How often to add one to `shared` under the lock, as a thread that is alone may; or what to do with it
-   * once: 'stall' stands still until it is told by `shared`.
+   * A number is how often to increment `shared` non-atomically under the lock. A string is what to do after
+   * acquiring the lock once; 'stall' blocks until `shared` is signalled.
    */
   readonly what: number | 'hold' | 'stall' | 'close';
   readonly shared: SharedArrayBuffer;
@@ -24,7 +24,7 @@ async function run({ handle, lock: name, permits, what, shared }: LockOrder): Pr
     for (let i = 0; i < what; i++) {
       await using _hold = await lock.acquire();
       const seen = words[0];
-      // Others have their turn in between, if they can.
+      // Yield, so that a second holder would cause a lost update.
       await new Promise((resolve) => setImmediate(resolve));
       words[0] = seen + 1;
     }

@@ -1,4 +1,6 @@
-/** For tests: a process that holds a lock in a worker, and says which thread holds it once it is asked. */
+/**
+ * A process that holds a lock in a worker. It prints the holder's token at the start and again on request.
+ */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';

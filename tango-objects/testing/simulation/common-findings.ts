@@ -1,6 +1,6 @@
 /**
- * What all threads have to find alike: the digest of a view at a position, and what became of each
- * record. The others are compared with the first one that tells.
+ * Checks that all threads agree on each view's digest at each position and on the outcome of each record.
+ * Every report is compared with the first report for the same location.
  */
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import type { CheckpointIndex } from '../../../runtime/objects/base/checkpoint-index.ts';
@@ -9,14 +9,14 @@ import type { ObjectId } from '../../../runtime/objects/records/record.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 
 export class CommonFindings {
-  /** By object and position: every entry below is in it. */
+  /** Digests by object and position, covering every entry below that position. */
   readonly #looks = new Map<string, number>();
-  /** By object and place: the change there is the last one in it. */
+  /** Digests by object, position and index, taken just after the change at that location. */
   readonly #changes = new Map<string, number>();
-  /** By place: whether the record has taken effect. */
+  /** Whether each record committed, by position and index. */
   readonly #verdicts = new Map<string, boolean>();
 
-  /** A view that has played to `position` has this digest. */
+  /** Records the digest of a view that has played to `position`. */
   looked(object: ObjectId, position: Position, digest: number): void {
     agree(this.#looks, `object=${object}, position=${position}`, digest, 'views are equal');
   }
@@ -25,7 +25,7 @@ export class CommonFindings {
     return this.#looks.get(`object=${object}, position=${position}`);
   }
 
-  /** A view has taken in a change. */
+  /** Records the digest of a view that has just applied a change. */
   changed(object: ObjectId, position: Position, index: number, digest: number): void {
     const place = `object=${object}, position=${position}, index=${index}`;
     agree(this.#changes, place, digest, 'views change alike');
@@ -38,7 +38,7 @@ export class CommonFindings {
     }
   }
 
-  /** What a checkpoint record tells of commits is what was found without it. */
+  /** Checks that a checkpoint's list of aborted commits matches the outcomes that playback found. */
   told({ aborted, limit, limitBefore, covered }: CheckpointIndex): void {
     const places = new Set(aborted.map(([position, index]) => placeOf(position, index)));
     for (const [place, isCommitted] of this.#verdicts) {

@@ -1,6 +1,6 @@
 /**
- * A view of lists by key, which are appended to: small, and it tells what the checker of strict
- * serializability understands. Its digest is chained over every append, with its place in the log.
+ * A minimal view of append-only lists by key, which is the model that the strict serializability checker
+ * uses. Its digest is a running checksum of every append and its location in the log.
  */
 
 import { crc32 } from 'node:zlib';
@@ -17,12 +17,12 @@ import { updateWith } from '../../../runtime/objects/records/record-writer.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
 import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
 
-/** A value to be appended to the list of a key; no value is appended twice. */
+/** A value to append to a key's list. No value is appended twice. */
 export type Appended = readonly [key: string, value: number];
 
 const NOTHING: readonly number[] = [];
 
-/** Who is told what a view goes through. */
+/** Is notified when a view applies a change or restores a state. */
 export interface ListWatcher {
   applied(view: ListView, at: ApplyContext): void;
   restored(view: ListView): void;
@@ -39,7 +39,7 @@ export class ListView implements Player {
     this.#watcher = watcher;
   }
 
-  /** Equal for equal histories. */
+  /** Views that have applied the same changes have the same digest. */
   get digest(): number {
     return this.#digest;
   }
@@ -57,7 +57,7 @@ export class ListView implements Player {
     return joinedPieces(this.freeze().pieces);
   }
 
-  /** A slice for each list. */
+  /** Encodes one slice per list. */
   freeze(): FrozenBytes {
     const lists = Array.from(this.#lists, ([key, list]) => [key, [...list]]);
     return { pieces: encodeFrozen({ slices: [this.#digest, ...lists] }, 'the lists') };
@@ -110,7 +110,7 @@ export class ListView implements Player {
   }
 }
 
-/** `padding` characters make it larger. */
+/** Returns an update that appends the values, enlarged by `padding` characters. */
 export function appendTo(object: ObjectId, appended: readonly Appended[], padding: number): Update {
   const bytes = encodeValue([appended, 'x'.repeat(padding)], 'a change of lists');
   const keys = appended.map(([key]) => encodeKey(key));

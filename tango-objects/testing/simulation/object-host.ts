@@ -1,6 +1,6 @@
 /**
- * The objects of one simulated client: the parts of a production `Views`, driven without promises. Watched:
- * what they find is told to all, and rare events are marked.
+ * The objects of one simulated client: the components of a production `Views`, driven without promises.
+ * They are instrumented to report digests and outcomes to `CommonFindings` and to mark rare events.
  */
 
 import type { LogClient } from '../../../runtime/log/log-client.ts';
@@ -35,18 +35,18 @@ export interface ObjectHostOptions {
   readonly thread: ThreadIndex;
   readonly findings: CommonFindings;
   readonly hosted: readonly ObjectId[];
-  /** The option `compaction.trigger`; 0: there is no compaction. */
+  /** The `compaction.trigger` option. 0 disables compaction. */
   readonly compactAt: number;
-  /** Whether it can make views of objects that it does not host. */
+  /** Whether the client can create views of objects that it does not host. */
   readonly knowsAll: boolean;
-  /** No thread tells it a verdict. */
+  /** If true, the client ignores the verdicts that other threads publish. */
   readonly isDeaf: boolean;
   readonly mark: (name: string) => void;
-  /** An append has come back. */
+  /** Called when an append is acknowledged. */
   readonly acknowledged: (position: Position, text: string) => void;
 }
 
-/** Others may write a checkpoint meanwhile. */
+/** A pause during which other clients may write a checkpoint. */
 const WAIT_MS = 2;
 
 const decoder = new TextDecoder();
@@ -56,9 +56,9 @@ export class ObjectHost {
   readonly playback: Playback;
   readonly parts: Views;
   readonly views = new Map<ObjectId, ListView>();
-  /** It has written the mark of a checkpoint, and not its record. */
+  /** True after the client has written a checkpoint's mark but not yet its record. */
   isBetweenMarkAndRecord = false;
-  /** An append ended without telling whether it is in the log. */
+  /** True if an append failed with an unknown outcome. */
   isUnsure = false;
   readonly #options: ObjectHostOptions;
 
@@ -70,7 +70,7 @@ export class ObjectHost {
     const parts = new BareLink(client, thread).views(options.compactAt);
     this.parts = parts;
     this.playback = parts.playback;
-    // Every client begins with the names, as if it had played them.
+    // Preload the object names, as if the client had played them from the log.
     for (const object of OBJECTS) {
       const named = { name: `${object}`, type: 'list', refers: object === OBJECTS[0] };
       Reflect.get(parts.directory, 'apply').call(parts.directory, named, { position: 0 });
@@ -85,14 +85,14 @@ export class ObjectHost {
     }
   }
 
-  /** Brings every view up to what had returned before. */
+  /** Plays the log until every view includes all previously acknowledged changes. */
   *catchUp(): Procedure<void> {
     const tail = this.client.tail();
     if (this.playback.isOccupied) this.#options.mark('read in the midst of a pass');
     if (!this.playback.tryPlayTo(tail)) yield* this.playback.playTo(tail);
   }
 
-  /** Every view as it is now, which all that are at this position have to be alike. */
+  /** Reports each view's digest, for comparison with other clients at the same position. */
   look(): void {
     const { position } = this.playback;
     for (const { object, digest } of this.views.values()) {
@@ -100,7 +100,9 @@ export class ObjectHost {
     }
   }
 
-  /** A view of an object that was not hosted before; `waits`: for a checkpoint (hosted-objects.ts). */
+  /**
+   * Starts hosting an object. If `waits` is true, it first waits for a checkpoint (see hosted-objects.ts).
+   */
   *open(object: ObjectId, waits: boolean): Procedure<void> {
     while (!this.views.has(object)) {
       const { position } = this.playback;
@@ -130,7 +132,10 @@ export class ObjectHost {
     if (past.position > position) this.#options.mark('view opened from a checkpoint it waited for');
   }
 
-  /** Objects as they were; `fromCheckpoint`: begins at one if there is one. */
+  /**
+   * Returns views of all objects at `position`. With `fromCheckpoint`, playback starts from a checkpoint if
+   * one exists.
+   */
   *at(position: Position, fromCheckpoint: boolean): Procedure<ListView[]> {
     const past = new Playback(this.client, {
       played: (_batch, outcomes) => this.#options.findings.decided(past.position - 1, outcomes),

@@ -1,4 +1,4 @@
-/** What the object clients of a simulated log do, and the history of it. */
+/** The workload of the object clients in a simulated log, and the history that it produces. */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { World } from '../../../actors/testing/simulation/world.ts';
@@ -28,7 +28,7 @@ const OPERATIONS_SPREAD = 10;
 const THINK_MS = 4;
 const BODY_MS = 6;
 const CHANGE_CHANCE = 0.05;
-/** More than an entry takes, in up to so many. */
+/** The minimum and the spread of the padding that makes a change too large for one entry. */
 const LARGE_LEAST = 1100;
 const LARGE_SPREAD = 2000;
 
@@ -55,14 +55,14 @@ const STEPS: readonly Step[] = [
   'history',
 ];
 
-/** How a transaction of the history goes on. */
+/** A transaction of the history that is still in progress. */
 interface Logged {
   operations: ListOperation[];
   readonly name: string;
   readonly call: number;
 }
 
-/** What a body has done. */
+/** The result of running a transaction function. */
 interface Body {
   readonly record: Commit;
   readonly reads: ListOperation[];
@@ -72,7 +72,7 @@ interface Body {
 
 export interface SimulatedObjectClientsOptions {
   readonly hosts: readonly ObjectHost[];
-  /** A change of the projection that a client carries out; undefined: none does. */
+  /** Creates a reconfiguration for a client to run. Undefined if clients do not reconfigure. */
   readonly change: (() => (client: LogClient) => Procedure<unknown>) | undefined;
 }
 
@@ -83,10 +83,10 @@ export class SimulatedObjectClients {
   readonly #options: SimulatedObjectClientsOptions;
   readonly #left: number[];
   readonly #ended: Transaction[] = [];
-  /** By the moment of its call. */
+  /** The transactions in progress, keyed by call time. */
   readonly #open = new Map<number, Logged>();
   readonly #underWay: number[];
-  /** Counts every begin and end: a clock on which no two moments are equal. */
+  /** A logical clock that advances at every call and return, so all timestamps are distinct. */
   #moment = 0;
   #values = 0;
 
@@ -102,12 +102,12 @@ export class SimulatedObjectClients {
   begin(): void {
     for (const index of this.#left.keys()) {
       this.#later(index);
-      // A second operation at the same time.
+      // Start a second concurrent operation.
       if (this.#random.chance(0.5)) this.#later(index);
     }
   }
 
-  /** Nothing of a living client is under way, or will be. */
+  /** Returns true if no live client has an operation in progress or left to start. */
   areQuiet(): boolean {
     return this.#left.every((left, i) => {
       const isDone = left === 0 && this.#underWay[i] === 0 && this.#log.clients[i].busy === 0;
@@ -115,7 +115,7 @@ export class SimulatedObjectClients {
     });
   }
 
-  /** Nothing new is begun. */
+  /** Prevents new operations from starting. */
   stop(): void {
     this.#left.fill(0);
   }
@@ -130,7 +130,7 @@ export class SimulatedObjectClients {
     }
   }
 
-  /** Of a client that has died it is unknown. */
+  /** Returns the history. The unfinished transactions of dead clients have the outcome 'unknown'. */
   history(): Transaction[] {
     const open = [...this.#open.values()].map((one): Transaction => {
       return { ...one, outcome: 'unknown', return: Number.POSITIVE_INFINITY };
@@ -138,14 +138,14 @@ export class SimulatedObjectClients {
     return [...this.#ended, ...open];
   }
 
-  /** Reads everything there is, and nothing of it is under way. */
+  /** Records a final read of every list. No operation may be in progress. */
   readAll(views: readonly ListView[]): void {
     const logged = this.#begin('the last read', []);
     logged.operations = views.flatMap((view) => readsOf(view, undefined));
     this.#end(logged, 'ok');
   }
 
-  /** A change of a client; `then` is told how it ended. */
+  /** Runs a random update on a client and passes the outcome to `then`. */
   update(client: number, then: (outcome: Outcome<unknown>) => void, isLarge = false): void {
     const random = this.#random;
     const object = random.pick(OBJECTS);
@@ -154,11 +154,11 @@ export class SimulatedObjectClients {
     const record = appendTo(object, appended, padding);
     const logged = this.#begin(`update of ${client}`, appendsOf(object, appended));
     if (isLarge) this.#world.mark('large change');
-    // A change may ask for its result.
+    // Some changes request their result.
     this.#change(client, { record, asks: random.chance(0.3) }, logged, then);
   }
 
-  /** A transaction of a client. */
+  /** Runs a random transaction on a client and passes the outcome to `then`. */
   transact(client: number, then: (outcome: Outcome<unknown>) => void): void {
     const host = this.#options.hosts[client];
     const logged = this.#begin(`transaction of ${client}`, []);
@@ -209,7 +209,7 @@ export class SimulatedObjectClients {
       this.#underWay[client]--;
       this.#later(client);
     };
-    /** `mayPass`: what it looks for may be trimmed. */
+    /** If `mayPass` is true, the procedure may fail with ERR_TRIMMED. */
     const run = (procedure: Procedure<unknown>, mayPass = false): void => {
       this.#log.run(
         client,
@@ -234,7 +234,7 @@ export class SimulatedObjectClients {
       case 'transact':
         return this.transact(client, then);
       case 'checkpoint':
-        // Another thread may take the right over, and trim.
+        // Another thread may take over the right to checkpoint, and then trim.
         return random.chance(0.5)
           ? run(host.parts.compaction.checkpoint())
           : run(host.parts.checkpointer.cover(tail), true);
@@ -265,7 +265,9 @@ export class SimulatedObjectClients {
     });
   }
 
-  /** See Transactions: a snapshot, then reads and changes; here others may go on meanwhile. */
+  /**
+   * Mirrors `Transactions`: takes a snapshot, then reads and writes. Here other operations may interleave.
+   */
   *#body(host: ObjectHost, conflicts: number): Procedure<Body> {
     const random = this.#random;
     const { client, playback, precedence, holds } = host.parts;
@@ -275,7 +277,7 @@ export class SimulatedObjectClients {
     if (!isStale) yield* host.catchUp();
     while (playback.position < client.memory.sequencer.trimMark()) yield* host.catchUp();
     const snapshot = playback.position;
-    // What is held is advice: without it the log has to say the same.
+    // Holds are advisory: the outcome must be correct without them.
     const held = random.chance(0.8);
     if (held) holds.hold(snapshot);
     const told: Read[] = [];
@@ -333,7 +335,10 @@ export class SimulatedObjectClients {
     });
   }
 
-  /** A view never loses its way: a trim passes only what a checkpoint replaces. */
+  /**
+   * Checks that an error is permitted. A view can always continue, because a trim removes only what a
+   * checkpoint replaces.
+   */
   #checkError(outcome: Outcome<unknown>, mayPass: boolean): void {
     if (outcome.kind === 'done') return;
     const { code, position } = outcome;
@@ -369,7 +374,7 @@ export class SimulatedObjectClients {
 
 const IGNORED = { done: () => {}, failed: () => {} };
 
-/** A change that no client asked about has taken effect. */
+/** A change whose result was not requested counts as committed. */
 function isCommitted(outcome: unknown): boolean {
   return (outcome as RecordOutcome | undefined)?.committed !== false;
 }
@@ -378,7 +383,7 @@ function nameOf(object: ObjectId, key: string): string {
   return `${OBJECTS.indexOf(object)}${key}`;
 }
 
-/** Without a key of all of them. */
+/** Returns a read of `key`, or reads of all keys if `key` is undefined. */
 function readsOf(view: ListView, key: string | undefined): ListOperation[] {
   const keys = key === undefined ? KEYS : [key];
   return keys.map((one) => {
@@ -391,7 +396,7 @@ function appendsOf(object: ObjectId, appended: readonly Appended[]): ListOperati
   return appended.map(([key, value]) => ({ type: 'append', key: nameOf(object, key), value }));
 }
 
-/** As compaction without history, whether or not it is due. */
+/** Compacts without retaining history, whether or not compaction is due. */
 function* compactNow(
   { checkpointer, compaction }: ObjectHost['parts'],
   takesOver: boolean,

@@ -1,7 +1,7 @@
 /**
- * One seed of the objects' simulation: object clients of a simulated log read, change, write checkpoints
- * and trim under all faults of runtime/simulation. Then nothing fails any more: every call has to end,
- * and the views, the outcomes and the history are checked. Throws at the first thing wrong.
+ * Runs one seed of the object simulation. Clients of a simulated log read, write, checkpoint and trim under
+ * all the faults of runtime/simulation. The faults then stop: every call must finish, and the views,
+ * outcomes and history are checked. The first violation throws.
  */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
@@ -37,16 +37,19 @@ import { SimulatedObjectClients } from './simulated-object-clients.ts';
 
 const FAULTS_END_MS = 4000;
 const STEPS_MAX = 400_000;
-/** Who waits for room in a full log gives up by then. */
+/** A client that waits for free space in a full log gives up within this time. */
 const LIVENESS_MS = 20_000;
 const RESTORE_MS = 5000;
 const OWN_REPAIR_MS = 20;
-/** The latest of what waits for higher priorities, or comes a second time. */
+/** The longest delay of a low-priority or duplicated message. */
 const LATE_MS_MAX = 400;
 const CHUNK_BYTES = 2048;
 const CHUNKS_PLENTY = 64;
 const CHUNKS_LEAST = 8;
-/** Values of `logBytes` as shares of a unit. A checkpoint may take the log to 1.5 times its limit. */
+/**
+ * Values of `logBytes`, as fractions of a unit's capacity. A checkpoint may grow the log to 1.5 times its
+ * limit.
+ */
 const LIMIT_SHARES = [1 / 16, 1 / 8, 1 / 4, Number.POSITIVE_INFINITY];
 const LIMIT_BYTES_MIN = 4 * CHUNK_BYTES;
 
@@ -60,18 +63,19 @@ interface Shape extends SimulatedLogOptions {
   readonly compactAt: number;
 }
 
-/** What a seed came to, beside the trace of its world. */
+/** The result of one seed. */
 export interface ObjectsRun {
   readonly world: World;
-  /** As text: all that clients did and were told. */
+  /** All client operations and their results, as JSON. */
   readonly history: string;
 }
 
-/** Runs one seed and throws if anything is wrong. */
+/** Runs one seed and throws on any violation. */
 export function simulateObjects(seed: number, createWorld: CreateWorld): ObjectsRun {
   const random = new Random(seed).fork('shape');
   const shape = drawShape(random);
-  // What is lost with a whole chain, or granted anew, no view can know.
+  // Views cannot detect the loss of a whole chain or positions that are granted twice, so exclude those
+  // faults.
   const chaos = { ...drawChaos(random.fork('chaos')), mayLose: false, losesSequencer: false };
   const killable = drawKillable(random, shape);
   const world = createWorld({
@@ -96,7 +100,7 @@ function drawShape(random: Random): Shape {
     chunks,
     logBytes: Math.max(LIMIT_BYTES_MIN, random.pick(LIMIT_SHARES) * chunks * CHUNK_BYTES),
     chunkBytes: CHUNK_BYTES,
-    // Some know nothing, and some forget soon.
+    // The size of the verdict cache. Some runs have none, and some evict quickly.
     verdicts: random.pick([0, 0, 4, 1024]),
     links: random.pick(links),
     isPaced: () => isPaced,
@@ -109,7 +113,10 @@ function drawShape(random: Random): Shape {
   };
 }
 
-/** Clients, or the threads of actors, or all of them; the world kills few of them in a run. */
+/**
+ * Chooses the kill candidates: none, the clients, the actor threads, or both. Only a few are killed in a
+ * run.
+ */
 function drawKillable(random: Random, { clients, housekeeper }: Shape): number[] {
   const some = Array.from({ length: clients }, (_, i) => clientActor(i));
   const actors = housekeeper ? [SEQUENCER, HOUSEKEEPER] : [SEQUENCER];
@@ -128,7 +135,7 @@ class Seed {
   readonly #invariants: Invariants;
   readonly #hosts: ObjectHost[] = [];
   readonly #clients: SimulatedObjectClients;
-  /** Acts for the owner: nothing happens to it. */
+  /** The client that acts as the owner. No faults are injected into it. */
   readonly #owner: number;
 
   constructor(world: World, shape: Shape, plan: ChaosPlan, random: Random) {
@@ -147,7 +154,7 @@ class Seed {
       onClient: observer.onClient,
     });
     observer.watch(this.#log);
-    // Uses up the one warning about data near its limit, which would be printed.
+    // Consume the one-time warning about data nearing the limit, so that it is not printed.
     this.#log.memory.views.mayWarn();
     this.#log.onExited = (id) => this.#exited(id);
     this.#invariants = new Invariants(this.#log);
@@ -178,7 +185,7 @@ class Seed {
     this.#log.supervisor.ownRepairMs = OWN_REPAIR_MS;
     world.run({ untilMs: world.now() + LIVENESS_MS, until: () => this.#clients.areQuiet() });
     this.#clients.checkAllEnded();
-    // What comes late would change the log while it is looked at.
+    // Wait for delayed messages, which would otherwise change the log during the checks.
     if (duplicateRate > 0 || lagMs > 0) world.run({ untilMs: world.now() + LATE_MS_MAX });
     this.#restore();
     this.#checkServes();
@@ -215,7 +222,7 @@ class Seed {
     }
   }
 
-  /** Brings the log back to full strength, unless it is too full of state for that. */
+  /** Restores full replication, unless the log is too full. */
   #restore(): void {
     const log = this.#log;
     const world = this.#world;
@@ -238,7 +245,9 @@ class Seed {
     log.ran(this.#owner, (client) => changeAsAsked(client, { sequencer: 'replace' }));
   }
 
-  /** Changes and transactions of the owner end, and well if there is room. */
+  /**
+   * Checks that the owner's updates and transactions finish, and that they succeed unless the log is full.
+   */
   #checkServes(): void {
     for (const what of ['update', 'transact'] as const) {
       let ended: Outcome<unknown> | undefined;
@@ -255,7 +264,7 @@ class Seed {
     }
   }
 
-  /** Those of the living, those played anew, those from a checkpoint: all the same. */
+  /** Checks that live views, replayed views and views restored from a checkpoint are all equal. */
   #checkViews(): void {
     for (const [index, host] of this.#hosts.entries()) {
       if (!this.#world.isAlive(clientActor(index))) continue;
@@ -268,7 +277,7 @@ class Seed {
     if (views !== undefined) this.#clients.readAll(views.value);
   }
 
-  /** Undefined: there is no room to complete what a dead thread has left. */
+  /** Runs a read. Returns undefined if the log is too full to complete a dead thread's partial write. */
   #read<T>(client: number, procedure: Procedure<T>): { readonly value: T } | undefined {
     const outcome = this.#log.end(this.#log.run(client, () => procedure));
     if (outcome.kind === 'done') return outcome;

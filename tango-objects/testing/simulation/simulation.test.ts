@@ -1,4 +1,4 @@
-/** Objects in the simulator. SEED=n repeats one seed, SEEDS=n runs so many. */
+/** Tests objects in the simulator. `SEED=n` reproduces one seed, and `SEEDS=n` runs n seeds. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runSeed, runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
@@ -8,9 +8,9 @@ import { simulateObjects } from './simulated-objects.ts';
 const simulation = suite('simulation of objects');
 
 const SEEDS = amount('SEEDS', { short: 3, long: 500 });
-/** After this many seeds, everything rare has happened at least once. */
+/** Every rare event occurs at least once in this many seeds. */
 const SEEDS_OF_THE_RARE = 500;
-/** What has to be met for the rest to mean something. */
+/** The events that a long run must cover for its result to be meaningful. */
 const RARE_EVENTS = [
   'commit aborted',
   'decided in the slow path',
@@ -43,7 +43,7 @@ const RARE_EVENTS = [
 
 const run = { name: 'objects', file: import.meta.url } as const;
 
-simulation(`keeps its contract in ${SEEDS} seeds`, () => {
+simulation(`satisfies all invariants in ${SEEDS} seeds`, () => {
   const report = runSeeds({
     ...run,
     count: SEEDS,
@@ -57,7 +57,7 @@ simulation(`keeps its contract in ${SEEDS} seeds`, () => {
   console.log(`${report.seeds} seeds`);
 });
 
-simulation('does the same twice', () => {
+simulation('is deterministic for a given seed', () => {
   for (let seed = 1; seed <= (IS_LONG ? 10 : 2); seed++) {
     const [first, second] = [0, 1].map(() => {
       const histories: string[] = [];

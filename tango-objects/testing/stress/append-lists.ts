@@ -1,4 +1,4 @@
-/** Lists that are appended to without being read: their transactions need no read of what they change. */
+/** Lists with blind appends: a transaction can append to a list without reading it. */
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { KeyedMap } from '../../collections/keyed-map.ts';
 import { allOf } from '../../map/versioned-entries.ts';
@@ -10,7 +10,7 @@ interface Append {
 
 export class AppendLists extends TangoObject<Append> {
   static readonly typeName = 'append-lists';
-  /** The arrays are never changed in place. */
+  /** The arrays are never mutated. */
   readonly #lists = new KeyedMap<string, readonly number[]>();
 
   read(key: string): readonly number[] {
@@ -40,7 +40,7 @@ export class AppendLists extends TangoObject<Append> {
     for (const [key, list] of state as [string, number[]][]) this.#lists.set(key, list);
   }
 
-  /** Without keep(), like the trials of an application's class. */
+  /** Returns only an undo function, without `keep()`, as an application's class would. */
   protected override tryOut(): () => void {
     const undo = this.#lists.tryOut();
     return () => undo();

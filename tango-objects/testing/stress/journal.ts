@@ -1,16 +1,15 @@
 /**
- * What one thread has done, in shared memory that survives it: it says what it is about to do BEFORE it
- * does it, and what came of it afterwards; another thread collects. A mailbox of values as V8 serializes
- * them, since inputs and outputs are of any kind and length.
+ * A record of one thread's operations, in shared memory that outlives the thread. The thread records each
+ * operation BEFORE starting it and the outcome afterwards, and another thread collects the records. The
+ * journal is a mailbox of V8-serialized values, because inputs and outputs can have any type and length.
  *
  *     const writer = new JournalWriter(buffer, now);        // in the thread
  *     const number = writer.begin({ type: 'get' });
- *     writer.end(number, 'ok', value);
+ *     writer.end(number, now(), 'ok', value);
  *
- *     new JournalReader(buffer).collect();                  // anywhere else, by one thread
+ *     new JournalReader(buffer).collect();                  // in one other thread
  *
- * A successor starts AFTER the exit of its predecessor was awaited and the journal collected with
- * collectDead().
+ * A successor may start only AFTER its predecessor has exited and `collectDead()` has been called.
  */
 import { deserialize, serialize } from 'node:v8';
 import {
@@ -20,20 +19,20 @@ import {
   NO_RECORD,
 } from '../../../shared-memory/mailbox.ts';
 
-/** The journal is full of what was not collected yet: the operation must wait. */
+/** Returned when the journal is full of uncollected records. The operation must wait. */
 export const NO_ROOM = -1;
 
 export type Outcome = 'ok' | 'fail' | 'unknown';
 
-/** An operation that has begun. */
+/** An operation that has started. */
 export interface Begun {
   readonly call: number;
   readonly input: unknown;
 }
 
-/** An operation, and what came of it. */
+/** An operation and its outcome. */
 export interface Recorded extends Begun {
-  /** Infinity: the thread died before it had ended. */
+  /** Infinity if the thread died before the operation finished. */
   readonly return: number;
   readonly outcome: Outcome;
   readonly output?: unknown;
@@ -43,35 +42,37 @@ interface Line {
   readonly number: number;
   readonly time: number;
   readonly input?: unknown;
-  /** Absent in the line that begins the operation. */
+  /** Absent in the record that starts an operation. */
   readonly outcome?: Outcome;
   readonly output?: unknown;
 }
 
 const RING_WORDS = 2 ** 17;
 const WORD_BYTES = 4;
-/** Its length in words, as every record's, and the length of the line in bytes. */
+/**
+ * The header: the record's length in words, as in every mailbox record, and the payload's length in bytes.
+ */
 const HEAD_WORDS = 2;
 
 export function allocateJournal(): SharedArrayBuffer {
   return new SharedArrayBuffer(mailboxBytesFor(RING_WORDS));
 }
 
-/** The side of the thread whose journal it is. */
+/** Writes the journal, in the thread that performs the operations. */
 export class JournalWriter {
   readonly #bytes: Buffer;
   readonly #sender: MailboxSender;
   readonly #now: () => number;
   #number = 0;
 
-  /** `now`: a clock that all threads share. */
+  /** @param now A clock that all threads share. */
   constructor(buffer: SharedArrayBuffer, now: () => number) {
     this.#bytes = Buffer.from(buffer);
     this.#sender = new MailboxSender(new Int32Array(buffer), 0, RING_WORDS);
     this.#now = now;
   }
 
-  /** Call it BEFORE the operation. NO_ROOM: nothing was said. Does not block. */
+  /** Call this BEFORE the operation. Returns its number, or NO_ROOM if the journal is full. Never blocks. */
   begin(input: unknown): number {
     const number = this.#number + 1;
     if (!this.#say({ number, time: this.#now(), input })) return NO_ROOM;
@@ -79,7 +80,10 @@ export class JournalWriter {
     return number;
   }
 
-  /** Call it AFTER the operation; `time` is when it had ended. False: no room, nothing was said. */
+  /**
+   * Call this AFTER the operation, with its end time. Returns false, recording nothing, if the journal is
+   * full.
+   */
   end(number: number, time: number, outcome: Outcome, output?: unknown): boolean {
     return this.#say({ number, time, outcome, output });
   }
@@ -95,7 +99,7 @@ export class JournalWriter {
   }
 }
 
-/** The other side; one thread at a time. */
+/** Reads the journal. Only one thread may read at a time. */
 export class JournalReader {
   readonly #bytes: Buffer;
   readonly #receiver: MailboxReceiver;
@@ -106,7 +110,7 @@ export class JournalReader {
     this.#receiver = new MailboxReceiver(new Int32Array(buffer), 0, RING_WORDS);
   }
 
-  /** Operations that have ended since the last call, in the order of their ends. */
+  /** Returns the operations that have finished since the last call, in completion order. */
   collect(): Recorded[] {
     const ended: Recorded[] = [];
     for (;;) {
@@ -130,7 +134,7 @@ export class JournalReader {
     return ended;
   }
 
-  /** The thread's exit was awaited: what it had under way may have happened or not. */
+  /** Like `collect()`, for a thread that has exited. Its unfinished operations get the outcome 'unknown'. */
   collectDead(): Recorded[] {
     const ended = this.collect();
     for (const begun of this.#open.values()) {
@@ -140,7 +144,7 @@ export class JournalReader {
     return ended;
   }
 
-  /** What the thread had under way when collect() was called last. */
+  /** Returns the operations that were in progress at the last `collect()`. */
   open(): Begun[] {
     return [...this.#open.values()];
   }

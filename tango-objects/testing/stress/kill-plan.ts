@@ -1,4 +1,4 @@
-/** Whom to kill when: drawn from the seed alone, so that a seed repeats its choice of victims. */
+/** Plans which thread to kill and when. The plan depends only on the seed, so it is reproducible. */
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 
 export const VICTIM_KINDS = ['client', 'units', 'sequencer', 'monitor'] as const;
@@ -13,16 +13,18 @@ const WEIGHTS: Readonly<Record<VictimKind, number>> = {
 
 export const LOAD_MS_MIN = 1;
 export const LOAD_MS_MAX = 30;
-/** So often a victim may die while it starts; else the kill waits until it works. */
+/**
+ * The probability that a victim may be killed during startup. Otherwise the kill waits until it is working.
+ */
 const EARLY_CHANCE = 0.1;
 
 export interface PlannedKill {
   readonly kind: VictimKind;
-  /** Which of its kind: any integer from 0, to be taken modulo how many there are. */
+  /** Selects the victim within its kind: a non-negative integer, used modulo the number of candidates. */
   readonly choice: number;
-  /** Load before the kill. */
+  /** How long the workload runs before the kill. */
   readonly loadMs: number;
-  /** A client that has not begun to work is killed all the same. */
+  /** If true, a client is killed even if it has not started working. */
   readonly early: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The kill stress: threads use a log, or its objects, while threads are killed and replaced: clients, and
- * those that host sequencer, storage units and monitor. Some are stalled. What every thread has done survives
- * in its journal, for the checkers.
+ * The kill stress harness. Client threads use a log or its objects while threads are killed and replaced,
+ * or stalled. The victims are clients and the hosts of the sequencer, the storage units and the monitor.
+ * Each client's operations survive in its journal for the checkers.
  *
  *     await killStress({ ...options, seed: 7 }, async (stress) => {
  *       const { records, digests } = await stress.round('lists', { operations: 5000 });
@@ -20,20 +20,20 @@ import { StressSeat } from './stress-seat.ts';
 
 export interface KillStressOptions {
   readonly seed: number;
-  /** The command that repeats the run. */
+  /** The command that reproduces the run. */
   readonly again: string;
-  /** Threads at once. */
+  /** The number of concurrent client threads. */
   readonly clients: number;
-  /** Operations of a thread at once. */
+  /** The number of concurrent operations per thread. */
   readonly lanes: number;
-  /** Milliseconds from one kill to the next, on average. */
+  /** The mean interval between kills, in milliseconds. */
   readonly killEveryMs: number;
-  /** An operation that is open for longer hangs, on a quiet machine. */
+  /** An operation that takes longer than this on an idle machine counts as hung. */
   readonly hangMs?: number;
   readonly log?: OpenOptions;
 }
 
-/** Threads work until so much has happened, and one of each kind was killed. */
+/** The minimum size of a batch. A batch also kills at least one victim of each kind. */
 export interface Amount {
   readonly operations: number;
   readonly kills?: number;
@@ -42,7 +42,7 @@ export interface Amount {
 export type Fate = VictimKind | 'stall';
 
 export interface BatchReport {
-  /** What all threads have done, the dead ones included. */
+  /** The operations of all threads, including killed threads. */
   readonly records: readonly ClientRecord[];
   readonly fates: Readonly<Record<Fate, number>>;
   /** Milliseconds from the first operation to the last. */
@@ -50,7 +50,7 @@ export interface BatchReport {
 }
 
 export interface RoundReport extends BatchReport {
-  /** Of the views of each thread at the end, and of one that has played the log anew. */
+  /** The final digest of each thread's views, and the digest of a new client that replayed the log. */
   readonly digests: readonly string[];
 }
 
@@ -58,9 +58,9 @@ const COLLECT_MS = 5;
 const STALL_CHANCE = 0.3;
 const STALL_MS_MAX = 60;
 
-/** An operation that retries is short all the same. */
+/** Even an operation that retries finishes well within this time. */
 const HANG_MS = 10_000;
-/** How threads reach the log, in turn. */
+/** New threads alternate between these links. */
 const LINKS = ['mailbox', 'direct'] as const;
 const LOG: OpenOptions = {
   storageUnits: 2,
@@ -72,7 +72,7 @@ const LOG: OpenOptions = {
   entryBytesMax: 16 * 1024,
 };
 
-/** Runs `work` on a new log, and leaves nothing behind. An error names the command that repeats the run. */
+/** Runs `work` on a new log and then cleans up. Errors include the command that reproduces the run. */
 export async function killStress(
   options: KillStressOptions,
   work: (stress: KillStress) => Promise<void>,
@@ -104,7 +104,7 @@ export class KillStress {
     this.#random = new Random(options.seed).fork('plan');
   }
 
-  /** One batch, by new threads and with objects of its own. */
+  /** Runs one batch with new threads and new objects. */
   async round(kind: ClientKind, amount: Amount): Promise<RoundReport> {
     this.#rounds++;
     const report = await this.batch(kind, amount);
@@ -114,7 +114,10 @@ export class KillStress {
     return { ...report, digests };
   }
 
-  /** The threads go on, or begin, and in the end all of them stop. Throws if one dies by itself, or hangs. */
+  /**
+   * Starts or resumes the clients, injects faults, then stops the clients. Throws if a client crashes or
+   * hangs.
+   */
   async batch(kind: ClientKind, { operations, kills = 0 }: Amount): Promise<BatchReport> {
     const { clients, hangMs = HANG_MS } = this.#options;
     for (const seat of this.#seats) seat.resume();
@@ -136,7 +139,7 @@ export class KillStress {
     return { records: this.#seats.flatMap(({ records }) => records.splice(0)), fates, ms };
   }
 
-  /** Ends the threads of all clients. */
+  /** Terminates all client threads. */
   async dismiss(): Promise<void> {
     await Promise.all(this.#seats.splice(0).map((seat) => seat.kill()));
   }
@@ -159,7 +162,7 @@ export class KillStress {
     });
   }
 
-  /** Lets all work for a while; then a thread dies, or stands still. */
+  /** Lets the workload run for a while, then kills or stalls a thread. */
   async #disturb(kind: ClientKind, wanted?: VictimKind): Promise<Fate> {
     const { killEveryMs } = this.#options;
     const { kind: drawn, choice, loadMs, early } = planKill(this.#random);
@@ -204,7 +207,7 @@ export class KillStress {
     }
   }
 
-  /** For a report: what every thread has under way, and the log. */
+  /** Describes each thread's in-flight operations and the state of the log, for an error message. */
   #describe(): string {
     const seats = this.#seats.map((seat) => {
       const open = seat.open().map(({ call, input }) => {
@@ -228,7 +231,7 @@ export class KillStress {
       isOver = true;
     };
     stopped.then(over, over);
-    // A client that ends an operation needs room to say so.
+    // Keep collecting, because a client needs journal space to record the end of an operation.
     while (!isOver) await this.#collectFor(0);
     await stopped;
     await this.#collectFor(0);

@@ -1,7 +1,8 @@
 /**
- * Transactions that append to lists and read them, as Elle's list-append: few contended lists and many
- * others. Half of them are values of a TangoMap, read and set anew; the others belong to an object that
- * appends blindly. A list that is long enough is followed by the next of its name.
+ * Runs transactions that append to lists and read them, like Elle's list-append workload. A few lists are
+ * contended and many are not. Half of the lists are `TangoMap` values, updated by read-modify-write; the
+ * rest belong to an object with blind appends. A list that reaches the maximum length is replaced by a new
+ * generation with the same name.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -12,32 +13,32 @@ import { failedOutcome, ObjectClient, type ObjectClientOptions } from './object-
 export interface PlannedOperation {
   readonly type: 'append' | 'read';
   readonly key: string;
-  /** Of an append. */
+  /** The value to append. */
   readonly value?: number;
 }
 
-/** What a transaction is about to do: its input in the journal. */
+/** The plan of a transaction, as recorded in the journal. */
 export interface PlannedTransaction {
   readonly operations: readonly PlannedOperation[];
-  /** Its lists are those that every client wants. */
+  /** Whether the transaction uses the few lists that all clients contend for. */
   readonly contended: boolean;
   readonly how: 'async' | 'sync' | 'read only';
   readonly retries: number;
-  /** Operations from here on are in a nested call; absent: none are. */
+  /** The operations from this index onwards run in a nested transaction. If absent, none do. */
   readonly nestedFrom?: number;
-  /** The nested call throws, and the outer body goes on. */
+  /** The nested transaction throws, and the outer transaction continues. */
   readonly nestedThrows?: true;
-  /** The body throws at its end. */
+  /** The transaction function throws at its end. */
   readonly throws?: true;
 }
 
-/** For each operation that stays the list as found before it; null: it was not read. */
+/** The list that each operation read, or null for a blind append. Rolled-back operations are omitted. */
 export type FoundLists = readonly (readonly number[] | null)[];
 
 const CONTENDED_LISTS = 2;
 const OTHER_LISTS = 400;
 const CONTENDED_CHANCE = 0.25;
-/** Transactions of a thread at once. */
+/** The number of transactions that a lane starts together. */
 export const BURST = 5;
 const OPERATIONS_MAX = 4;
 const LIST_LENGTH_MAX = 24;
@@ -51,7 +52,7 @@ const ABANDONED = new Error('the body gives up');
 export class ListClient extends ObjectClient {
   readonly #map: TangoMap<string, number[]>;
   readonly #lists: AppendLists;
-  /** By name: which of its lists is appended to now, as far as this thread knows. */
+  /** The current generation of each list name, as far as this thread knows. */
   readonly #generations = new Map<string, number>();
 
   private constructor(
@@ -70,7 +71,10 @@ export class ListClient extends ObjectClient {
     return new ListClient(options, map, await tango.object(AppendLists, `lists ${round}`));
   }
 
-  /** Contended transactions come in bursts: those of one turn have one snapshot, whatever the machine. */
+  /**
+   * Contended transactions start in bursts. Transactions in one tick share a snapshot, regardless of
+   * machine speed.
+   */
   protected async step(): Promise<void> {
     const contended = this.options.random.chance(CONTENDED_CHANCE);
     const plans = Array.from({ length: contended ? BURST : 1 }, () => this.#plan(contended));
@@ -152,7 +156,7 @@ export class ListClient extends ObjectClient {
   #keyOf(name: string): string {
     const keyOf = (): string => `${name}.${this.#generations.get(name) ?? 0}`;
     if (this.#generations.has(name)) return keyOf();
-    // A thread that begins late finds what others have filled.
+    // A thread that starts late skips the generations that other threads have filled.
     this.#generations.set(name, 0);
     for (let before = ''; before !== keyOf(); ) {
       before = keyOf();
@@ -162,7 +166,7 @@ export class ListClient extends ObjectClient {
   }
 }
 
-/** Every other number. */
+/** Returns true for even-numbered lists, which are stored in the map. */
 function isOfMap(key: string): boolean {
   return Number(key.slice(1).split('.')[0]) % 2 === 0;
 }

@@ -1,13 +1,13 @@
 /**
- * The entries of the kill stress: a value that is unique to each append, and bytes that follow from
- * it, so that an entry mixed of two is told from either.
+ * The payloads of the kill stress: a value that is unique to each append, followed by bytes derived from
+ * it. A payload that mixes two entries is therefore detectable.
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import { highWord, joinWords, lowWord } from '../../../shared-memory/words.ts';
 
 export const STREAMS = [1, 2, 3, 4] as const;
 
-/** The two words of the value. */
+/** The value occupies two words. */
 const HEAD_BYTES = 8;
 export const ENTRY_BYTES_MIN = HEAD_BYTES;
 export const ENTRY_BYTES_MAX = 400;
@@ -21,7 +21,7 @@ export function payloadOf(value: number, bytes: number): Uint8Array {
   return payload;
 }
 
-/** The value of an entry; throws unless every byte is as payloadOf made it. */
+/** Returns the value of an entry. Throws unless every byte matches `payloadOf`. */
 export function valueIn(payload: Uint8Array): number {
   assert(payload.length >= HEAD_BYTES, 'an entry holds its value');
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);

@@ -1,4 +1,4 @@
-/** What the journals of the log's users mean, and whether a batch of them is right. */
+/** Converts the journals of log clients into histories, and checks a batch of them. */
 import type { LogEntry, Position } from '../../../runtime/log/log-entry.ts';
 import type { SharedLog } from '../../../runtime/shared-log.ts';
 import {
@@ -10,7 +10,10 @@ import { checkStream, scannedPositions } from '../../../runtime/testing/simulati
 import { STREAMS, valueIn } from './log-entries.ts';
 import type { ClientRecord } from './object-history.ts';
 
-/** The input of a record. A read ends with Found, a play with Played, the others with a position. */
+/**
+ * The input of a journal record. A read returns `Found`, a play returns `Played`, and the other calls
+ * return a position.
+ */
 export type LogCall =
   | { readonly kind: 'append'; readonly value: number }
   | { readonly kind: 'read'; readonly position: Position }
@@ -20,7 +23,7 @@ export type LogCall =
 export type Found = Exclude<FinalState, 'lost'>;
 export type Played = [position: Position, value: number][];
 
-/** What lies below a batch was trimmed before it began. */
+/** Represents the trim of everything below the batch, before the batch started. */
 const TRIM: LoggedOperation = {
   kind: 'trim prefix',
   client: 0,
@@ -31,7 +34,7 @@ const TRIM: LoggedOperation = {
   outcome: 'ok',
 };
 
-/** Reads every position from `base` on while no client works; what is wrong with the batch, nothing: []. */
+/** Reads every position from `base` onwards and returns the batch's violations. No client may be working. */
 export async function auditBatch(
   log: SharedLog,
   base: Position,
@@ -53,7 +56,7 @@ export function foundIn(entry: LogEntry): Found {
   return entry.kind === 'data' ? { value: String(valueIn(entry.payload)) } : entry.kind;
 }
 
-/** A record as the checker takes it. Positions are counted from `base`: those below it are negative. */
+/** Converts a record for the checker. Positions are relative to `base`, so lower positions are negative. */
 export function operationsOf(
   { input, output, outcome, ...times }: ClientRecord,
   base: Position,
@@ -85,7 +88,10 @@ export function operationsOf(
   ];
 }
 
-/** What is wrong with a batch; nothing: []. `final`: every position from its base to the tail. */
+/**
+ * Returns the violations in a batch. `final` is the state of every position from the batch's base to the
+ * tail.
+ */
 export function checkBatch(
   history: readonly LoggedOperation[],
   final: readonly FinalState[],
@@ -110,8 +116,8 @@ export function checkBatch(
 }
 
 /**
- * A client has one cursor for each stream, which may begin and end anywhere; between its first and its last
- * entry it hands over every entry of the stream, once.
+ * Checks that each cursor delivered every entry of its stream exactly once between its first and last
+ * entry. A client has one cursor per stream, which may start and stop anywhere.
  */
 export function checkCursors(
   records: readonly ClientRecord[],
@@ -122,12 +128,12 @@ export function checkCursors(
     const plays = records.filter(({ input }) => (input as { stream?: number }).stream === stream);
     return [...new Set(plays.map(({ client }) => client))].flatMap((client) => {
       const own = plays.filter((one) => one.client === client);
-      // It may have been handed entries that it could not record any more.
+      // The client may have received entries that it could not record.
       if (own.some(({ outcome }) => outcome !== 'ok')) return [];
       const positions = own.flatMap(({ output }) =>
         (output as Played).map(([position]) => position),
       );
-      // Lanes that share a cursor may record in another order.
+      // Lanes that share a cursor may record entries out of order.
       positions.sort((a, b) => a - b);
       const first = scan.indexOf(positions[0]);
       const missed = positions.findIndex((position, i) => scan[first + i] !== position);

@@ -1,6 +1,7 @@
 /**
- * Threads are killed where they stand, clients and actors: no acknowledged entry is lost or changed,
- * and no living thread waits for the dead. `CYCLES_KILL=` kills as many, `SEED=` repeats the victims.
+ * Kills client and actor threads at arbitrary points. No acknowledged entry may be lost or changed, and no
+ * live thread may wait forever for a dead one. `CYCLES_KILL=` sets the number of kills, and `SEED=`
+ * reproduces the victims.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -32,7 +33,7 @@ const USUAL: KillStressOptions = {
 
 const stress = suite('log stress');
 
-stress(`loses nothing and hangs nowhere in ${CYCLES} kills`, () =>
+stress(`loses no entry and never hangs in ${CYCLES} kills`, () =>
   killStress(USUAL, async (one) => {
     const { log } = one.tango;
     let [base, operations, unknown] = [0, 0, 0];
@@ -42,12 +43,12 @@ stress(`loses nothing and hangs nowhere in ${CYCLES} kills`, () =>
       const wrong = await within(AUDIT_MS_MAX, 'the audit', auditBatch(log, base, records));
       assert.is(wrong.length, 0, wrong.slice(0, 10).join('\n'));
       operations += records.length;
-      // A client that waited for a dead thread's answer may have to say that it does not know.
+      // A client that was waiting for a reply from a killed thread may report an unknown outcome.
       unknown += records.filter((its) => its.outcome !== 'ok' && its.return < Infinity).length;
       base = await log.tail();
       await log.trimPrefix(base);
     }
-    // One may be unlucky, however few there were.
+    // Allow one unknown outcome even in a very short run.
     const most = Math.max(1, operations / 1000);
     assert.ok(unknown <= most, `few outcomes are unknown: ${unknown} of ${operations}`);
   }),
@@ -66,7 +67,7 @@ for (const [when, options, told] of [
     /client \d has (died|exited).*payload/,
   ],
 ] as const) {
-  inLongRun(stress)(`fails when ${when}, and names seed and client`, async () => {
+  inLongRun(stress)(`fails when ${when}, and reports the seed and the client`, async () => {
     const text = await killStress({ ...USUAL, clients: 2, ...options }, async (one) => {
       await one.batch('log', { operations: 0, kills: 1000 });
     }).then(() => 'no error', String);
@@ -75,7 +76,7 @@ for (const [when, options, told] of [
   });
 }
 
-stress('plans the same for the same seed, by the weights of the kinds', () => {
+stress('plans kills deterministically and according to the weights', () => {
   const planOf = (count: number) => {
     const random = new Random(3);
     return Array.from({ length: count }, () => planKill(random));
@@ -89,7 +90,7 @@ stress('plans the same for the same seed, by the weights of the kinds', () => {
   for (const { loadMs } of kills) assert.ok(loadMs >= 1 && loadMs <= 30);
 });
 
-stress('tells an entry that is mixed of two', () => {
+stress('detects a payload that mixes two entries', () => {
   const value = 2 ** 40 + 1;
   for (const bytes of [8, 9, 400]) assert.is(valueIn(payloadOf(value, bytes)), value);
   const mixed = payloadOf(value, 100);
@@ -105,7 +106,7 @@ const APPEND: ClientRecord = {
   output: 101,
 };
 
-stress('takes what a dead thread had under way as unknown', () => {
+stress('treats the in-flight append of a dead thread as unknown', () => {
   const told = (change: Partial<ClientRecord>) => operationsOf({ ...APPEND, ...change }, 100);
   const append = { kind: 'append', ...TIMES, position: -1, value: '5' };
   assert.equal(told({}), [{ ...append, position: 1, outcome: 'ok' }]);
@@ -114,7 +115,7 @@ stress('takes what a dead thread had under way as unknown', () => {
   assert.equal(told({ input: { kind: 'read', position: 90 }, outcome: 'unknown' }), []);
 });
 
-stress('finds an acknowledged entry that is not there', () => {
+stress('detects a lost acknowledged entry', () => {
   const history = operationsOf(APPEND, 100);
   assert.equal(checkBatch(history, ['junk', { value: '5' }]), []);
   const lost = /an acknowledged entry is lost: position=1, 5/;
@@ -128,7 +129,7 @@ stress('finds an acknowledged entry that is not there', () => {
   );
 });
 
-stress('finds a gap in what a cursor handed over, and an entry handed over twice', () => {
+stress('detects entries that a cursor skipped or delivered twice', () => {
   const entries: LogEntry[] = [10, 11, 12, 13, 14].map((position) => ({
     kind: 'data',
     position,

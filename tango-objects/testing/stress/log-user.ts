@@ -7,22 +7,22 @@ import { type Found, foundIn, type LogCall, type Played } from './log-history.ts
 import { isTangoError, ObjectClient, type ObjectClientOptions } from './object-client.ts';
 
 const SYNC_CHANCE = 0.2;
-/** Most reads look near the tail, where entries are being written. */
+/** Most reads target this many positions below the tail, where entries are being written. */
 const NEAR = 32;
-/** Lanes rest between operations, so that threads start quickly although cores are few. */
+/** Lanes sometimes sleep between operations, so that new threads start quickly even with few cores. */
 const GOES_ON_CHANCE = 0.5;
 const REST_MS = 1;
 const REST_MS_SPREAD = 6;
-/** A new cursor begins at most so far below the tail. */
+/** A new cursor starts at most this many positions below the tail. */
 const RECENT = 200;
-/** Entries of one playback: the others come with the next one. */
+/** The maximum number of entries per playback. The next playback delivers the rest. */
 const PLAYED_MAX = { awaited: 8, blocking: 64 };
-/** Thrown through a playback: the entry is the next one again. */
+/** Thrown to stop a playback. The cursor then delivers the same entry again. */
 const ENOUGH = Symbol('enough entries');
 
 export class LogUser extends ObjectClient {
   readonly #cursors = new Map<number, StreamCursor>();
-  /** Where the batch begins. */
+  /** The first position of the batch. */
   #base: Position = 0;
 
   static async open(options: ObjectClientOptions): Promise<LogUser> {
@@ -73,7 +73,7 @@ export class LogUser extends ObjectClient {
     });
   }
 
-  /** Near the tail, anywhere in the batch, below it, or beyond the tail. */
+  /** Returns a random position: near the tail, anywhere in the batch, below the batch, or beyond the tail. */
   #anyPosition(): Position {
     const { tango, random } = this.options;
     const tail = tango.log.tailSync();

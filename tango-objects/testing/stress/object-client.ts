@@ -1,4 +1,7 @@
-/** A client of the stress: lanes of operations, each in the journal before it begins and after it ends. */
+/**
+ * The base class of stress clients. It runs concurrent lanes of operations and journals the start and end
+ * of each operation.
+ */
 import { createHash } from 'node:crypto';
 import type { Random } from '../../../actors/testing/simulation/random.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -11,15 +14,15 @@ export interface ObjectClientOptions {
   readonly tango: Tango;
   readonly journal: JournalWriter;
   readonly random: Random;
-  /** No two of a run have the same. */
+  /** A client number that is unique within the run. */
   readonly client: number;
-  /** Names the objects: those of each round are its own. */
+  /** Part of the object names, so that each round has its own objects. */
   readonly round: number;
-  /** Operations at once. */
+  /** The number of concurrent operations. */
   readonly lanes: number;
 }
 
-/** So often a lane gives the event loop a turn, in which the thread hears that it is to stop. */
+/** The probability that a lane yields to the event loop, which lets the thread receive the stop command. */
 const TURN_CHANCE = 0.25;
 const REST_MS = 1;
 const VALUES_A_CLIENT = 2 ** 20;
@@ -35,35 +38,37 @@ export abstract class ObjectClient {
     this.#value = options.client * VALUES_A_CLIENT;
   }
 
-  /** Begins and ends one operation. */
+  /** Runs one operation to completion. */
   protected abstract step(): Promise<void>;
-  /** Everything in the views of this thread, which are up to date. */
+  /** Returns the full content of this thread's views. The caller has synced them. */
   protected abstract state(): unknown;
 
-  /** Begins, or goes on after stop(). A lane that fails ends the thread. */
+  /** Starts the lanes, or resumes them after `stop()`. An error in a lane crashes the thread. */
   start(): void {
     this.#stopped = false;
     this.#lanes = Promise.all(Array.from({ length: this.options.lanes }, () => this.#lane()));
   }
 
-  /** Settles when nothing is under way any more. */
+  /** Resolves when no operation is in progress. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#lanes;
   }
 
-  /** Of the state that the log has now: equal in each thread, in every order that can be observed. */
+  /** Returns a digest of the current state, including iteration order. It must be equal in all threads. */
   async digest(): Promise<string> {
     await this.options.tango.sync();
     return createHash('sha256').update(JSON.stringify(this.state())).digest('hex');
   }
 
-  /** A value that no other append or set of the run has. */
+  /** Returns a value that is unique within the run. */
   protected nextValue(): number {
     return ++this.#value;
   }
 
-  /** Says what is done, does it, and says what came of it. `failed`: the outcome of an error. */
+  /**
+   * Journals the input, runs the operation, and journals the outcome. `failed` maps an error to an outcome.
+   */
   protected async perform(
     input: unknown,
     operation: () => unknown,
@@ -97,12 +102,15 @@ export abstract class ObjectClient {
   }
 }
 
-/** Of the package or of its sources, which have a class each. */
+/** Checks by name, because the bundled package and the sources each have their own `TangoError` class. */
 export function isTangoError(error: unknown): error is TangoError {
   return error instanceof Error && error.name === 'TangoError';
 }
 
-/** Of errors that faults allow; any other ends the thread. With a position: something may be there. */
+/**
+ * Classifies an error that a fault can cause, and rethrows any other. If the error has a position, the
+ * entry may be in the log.
+ */
 export function failedOutcome(error: unknown): Outcome {
   if (!isTangoError(error)) throw error;
   if (error.code !== 'ERR_TIMEOUT' && error.code !== 'ERR_ACTOR_EXITED') throw error;

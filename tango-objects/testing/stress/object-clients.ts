@@ -1,4 +1,7 @@
-/** The kinds of clients, by name. Threads start all the time, so each loads its own kind alone. */
+/**
+ * Lazy loaders for each kind of client. Threads start frequently, so each loads only the kind that it
+ * needs.
+ */
 export const CLIENTS = {
   log: async () => (await import('./log-user.ts')).LogUser,
   lists: async () => (await import('./list-client.ts')).ListClient,

@@ -1,4 +1,4 @@
-/** From what journals hold to histories that the checkers take, and what they say. */
+/** Converts journal records into histories for the checkers, and summarizes the results. */
 import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 import { counterModel, mapModel, registerModel } from '../checkers/models.ts';
@@ -7,12 +7,15 @@ import type { Recorded } from './journal.ts';
 import type { FoundLists, PlannedOperation, PlannedTransaction } from './list-client.ts';
 import type { PlannedCall } from './operation-client.ts';
 
-/** An operation, and the thread that left it. */
+/** A recorded operation and the client that performed it. */
 export interface ClientRecord extends Recorded {
   readonly client: number;
 }
 
-/** Transactions as the checker takes them; a nested call that gave up is one that failed. */
+/**
+ * Converts records into transactions. A nested transaction that threw becomes a separate failed
+ * transaction.
+ */
 export function transactionsOf(records: readonly ClientRecord[]): Transaction[] {
   return records.flatMap((record) => {
     const plan = record.input as PlannedTransaction;
@@ -36,7 +39,7 @@ export function transactionsOf(records: readonly ClientRecord[]): Transaction[] 
   });
 }
 
-/** An append to a list that was read for it is a read before that. */
+/** A read-modify-write append becomes a read followed by an append. */
 function operationsOf(
   { type, key, value = 0 }: PlannedOperation,
   values: readonly number[] | null | undefined,
@@ -50,7 +53,7 @@ function describe({ how, contended, retries, throws }: PlannedTransaction): stri
   return [how, lists, `${retries} retries`, ...(throws ? ['gives up'] : [])].join(' ');
 }
 
-/** Contended transactions that could have been in conflict, and how many of them were. */
+/** Counts the contended transactions that could have conflicted, and how many of them aborted. */
 export function contentionOf(records: readonly ClientRecord[]): { ended: number; aborted: number } {
   let ended = 0;
   let aborted = 0;
@@ -65,7 +68,7 @@ export function contentionOf(records: readonly ClientRecord[]): { ended: number;
   return { ended, aborted };
 }
 
-/** What is wrong with operations on the three objects, in words; nothing: []. */
+/** Checks the register, counter and map histories. Returns a message for each history that fails. */
 export function wrongOperations(records: readonly ClientRecord[]): string[] {
   return [
     ...wrongOf(records, 'register', registerModel()),

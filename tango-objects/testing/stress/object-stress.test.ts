@@ -1,7 +1,9 @@
 /**
- * Threads use objects while threads are killed where they stand, and stalled: what they saw is strictly
- * serializable and linearizable, and all views are the same. `TRANSACTIONS=` has as many of them,
- * `SEED=` repeats the victims and the order of each client's steps, not the moments of the machine.
+ * Threads use objects while threads are killed or stalled at arbitrary points. The histories must be
+ * strictly serializable and linearizable, and all views must end up equal.
+ *
+ * `TRANSACTIONS=` sets the number of transactions. `SEED=` reproduces the victims and the order of each
+ * client's steps, but not the timing.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -23,7 +25,7 @@ const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const AGAIN = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
 const MIB = 2 ** 20;
-/** Single operations: a history of each round is short enough for the search. */
+/** Single operations run in rounds, so that each history is short enough for the linearizability search. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 4 });
 const OPERATIONS_A_ROUND = 300;
 
@@ -65,7 +67,7 @@ function checkDigests({ digests }: RoundReport): void {
       );
       assert.equal(anomalies.length, 0, explanation);
       checkDigests(report);
-      // Among few transactions there may be no conflict.
+      // A short run may have no conflicts.
       const isContended = aborted > 0 || !HAS_MANY;
       assert.ok(isContended && aborted < ended, `some of the contended part abort: ${share}`);
       const unknown = records.filter(({ outcome }) => outcome === 'unknown').length;
@@ -75,7 +77,7 @@ function checkDigests({ digests }: RoundReport): void {
 );
 
 inLongRun(stress)(
-  `operations of three views in ${ROUNDS} rounds are linearizable, with kills`,
+  `operations on three views are linearizable despite kills, in ${ROUNDS} rounds`,
   () =>
     killStress({ ...USUAL, clients: 3, lanes: 2, killEveryMs: 30 }, async (one) => {
       let operations = 0;
@@ -99,7 +101,7 @@ function anomaliesOf(...records: readonly Partial<ClientRecord>[]): string[] {
   return checkStrictSerializability(transactionsOf(whole)).anomalies.map(({ type }) => type);
 }
 
-stress('tells an acknowledged append that is lost, and what a failed one left', () => {
+stress('detects a lost acknowledged append and a visible failed append', () => {
   const appended = { input: { ...PLAN, operations: [append(1)] }, output: [[]] };
   const read = (values: number[]) => ({
     input: { ...PLAN, operations: [READ] },
@@ -116,7 +118,7 @@ stress('tells an acknowledged append that is lost, and what a failed one left', 
   for (const values of [[], [1]]) assert.equal(anomaliesOf(killed, read(values)), []);
 });
 
-stress('tells what a nested call that gave up has left', () => {
+stress('detects a visible append of a nested transaction that threw', () => {
   const operations = [append(1), append(2)];
   const input = { ...PLAN, operations, nestedFrom: 1, nestedThrows: true };
   const outer = { input, output: [[]] };
@@ -130,7 +132,7 @@ stress('tells what a nested call that gave up has left', () => {
   assert.equal(anomaliesOf(outer, read([1, 2])), ['G1a']);
 });
 
-stress('counts conflicts among the contended transactions that change something', () => {
+stress('counts conflicts among contended transactions that write', () => {
   const operations = [append(1)];
   const aborted = { ...RECORD, outcome: 'fail', output: 'ERR_CONFLICT' } as const;
   const records: ClientRecord[] = [
@@ -144,7 +146,7 @@ stress('counts conflicts among the contended transactions that change something'
   assert.equal(contentionOf(records), { ended: 2, aborted: 1 });
 });
 
-stress('tells a stale read of a register; what a dead thread wrote may be there or not', () => {
+stress('detects a stale register read, and allows either outcome for the write of a dead thread', () => {
   const call = (input: RegisterInput): Partial<ClientRecord> => ({
     input: { object: 'register', sync: true, input },
   });
@@ -159,7 +161,7 @@ stress('tells a stale read of a register; what a dead thread wrote may be there 
   assert.equal(wrongOperations([failed, { ...get, output: 5 }]).length, 1);
 });
 
-stress('a journal tells what a dead thread had under way, and its successor goes on', () => {
+stress('a journal reports the in-flight operations of a dead thread and accepts a successor', () => {
   const buffer = allocateJournal();
   const reader = new JournalReader(buffer);
   let time = 0;

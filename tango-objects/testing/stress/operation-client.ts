@@ -1,4 +1,7 @@
-/** Single operations on a register, a counter and a map: histories for the linearizability checker. */
+/**
+ * Runs single operations on a register, a counter and a map, and records histories for the linearizability
+ * checker.
+ */
 
 import type { TangoCounter } from '../../counter/tango-counter.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -6,7 +9,7 @@ import type { TangoRegister } from '../../register/tango-register.ts';
 import type { CounterInput, MapInput, RegisterInput } from '../checkers/models.ts';
 import { ObjectClient, type ObjectClientOptions } from './object-client.ts';
 
-/** What an operation is about to do: its input in the journal. */
+/** The plan of an operation, as recorded in the journal. */
 export type PlannedCall = { readonly sync: boolean } & (
   | { readonly object: 'register'; readonly input: RegisterInput }
   | { readonly object: 'counter'; readonly input: CounterInput }
@@ -15,7 +18,7 @@ export type PlannedCall = { readonly sync: boolean } & (
 
 const KEYS = 4;
 const ADDED_MAX = 5;
-/** The others are promises. */
+/** The probability of using the `Sync` variant rather than the async call. */
 const SYNC_CHANCE = 0.3;
 
 interface Objects {
@@ -26,7 +29,7 @@ interface Objects {
 
 export class OperationClient extends ObjectClient {
   readonly #objects: Objects;
-  /** What the register held when it was read last. */
+  /** The value of the register at the last read. */
   #seen: number | undefined;
 
   private constructor(options: ObjectClientOptions, objects: Objects) {

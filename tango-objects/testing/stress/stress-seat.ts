@@ -1,4 +1,4 @@
-/** The place of one client: a journal that outlives the threads that take it one after the other. */
+/** A slot for one client: a journal, and the successive threads that write to it. */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { HangWatch } from '../../../shared-memory/testing/patience.ts';
@@ -8,14 +8,14 @@ import type { ClientRecord } from './object-history.ts';
 import type { StressCommand, StressReport, StressWorkerData } from './stress-worker.ts';
 
 const ENTRY = new URL(`./stress-worker${extname(import.meta.url)}`, import.meta.url);
-/** Of starting a thread, of ending one, and of its answers. */
+/** The timeout for a thread to start, exit or reply. */
 const SEAT_MS_MAX = 30_000;
 
 export type SeatData = Omit<StressWorkerData, 'journal'>;
 
 export class StressSeat {
   readonly name: string;
-  /** What its threads have done, in the order of its end, until the stress takes it. */
+  /** The operations of this slot's threads in completion order, until the harness removes them. */
   readonly records: ClientRecord[] = [];
   readonly #journal = allocateJournal();
   readonly #reader = new JournalReader(this.#journal);
@@ -29,14 +29,14 @@ export class StressSeat {
   #working: Promise<unknown> = Promise.resolve();
   #answer: ((report: StressReport) => void) | undefined;
 
-  /** `onDeath`: the thread has ended without being asked to. */
+  /** @param onDeath Called if the thread exits unexpectedly. */
   constructor(name: string, hangMs: number, onDeath: (error: Error) => void) {
     this.name = name;
     this.#hangs = new HangWatch(hangMs);
     this.#onDeath = onDeath;
   }
 
-  /** Starts a thread; the one before has exited. Does not wait for it. */
+  /** Starts a thread without waiting for it. The previous thread must have exited. */
   spawn(data: SeatData): void {
     const workerData: StressWorkerData = { ...data, journal: this.#journal };
     const worker = new Worker(ENTRY, { name: `${this.name} as ${data.client}`, workerData });
@@ -54,16 +54,16 @@ export class StressSeat {
       });
     });
     this.#working = this.#answered('to begin');
-    // It may be killed before; the caller that awaits it is told.
+    // The thread may be killed before it starts working. A caller of `working()` still gets the rejection.
     this.#working.catch(() => {});
   }
 
-  /** Settles once the thread has begun to work; rejects when it exits instead. */
+  /** Resolves once the thread has started working, and rejects if it exits first. */
   async working(): Promise<void> {
     await this.#working;
   }
 
-  /** Ends the thread where it stands; settles when all that it has left is collected. */
+  /** Terminates the thread. Resolves after its remaining records have been collected. */
   async kill(): Promise<void> {
     this.#isKilled = true;
     const ended = Promise.resolve(this.#worker?.terminate());
@@ -74,28 +74,28 @@ export class StressSeat {
     this.#keep(this.#reader.collectDead());
   }
 
-  /** Makes room in the journal; not while the thread is being killed. */
+  /** Drains the journal, unless the thread is being killed. */
   collect(): void {
     if (!this.#isKilled) this.#keep(this.#reader.collect());
   }
 
-  /** What the thread has under way. */
+  /** Returns the thread's in-flight operations. */
   open(): Begun[] {
     return this.#isKilled ? [] : this.#reader.open();
   }
 
-  /** What the thread has had under way for too long. Ask again and again. */
+  /** Returns an operation that has been in flight for too long, if any. Poll this method regularly. */
   hanging(): Begun | undefined {
     const [oldest] = this.open();
     return this.#hangs.hangs(oldest?.call) ? oldest : undefined;
   }
 
-  /** For a report: which of its threads has the seat. */
+  /** Describes the slot and its current thread, for an error message. */
   describe(): string {
     return `${this.name} as ${this.#client}, ${this.records.length} operations have ended`;
   }
 
-  /** Ends all operations of the thread and begins none. `collect` it meanwhile. */
+  /** Waits for the thread to finish its operations and start no more. Keep calling `collect()` meanwhile. */
   async stop(): Promise<void> {
     await this.working();
     await this.#ask('stop');
@@ -105,7 +105,7 @@ export class StressSeat {
     this.#worker?.postMessage('start' satisfies StressCommand);
   }
 
-  /** Of the views of the thread, at the end of the log. */
+  /** Returns the digest of the thread's views at the tail of the log. */
   async digest(): Promise<string> {
     const answer = await this.#ask('digest');
     if (typeof answer === 'string') throw new Error(`${this.name} tells no digest: ${answer}`);
@@ -128,7 +128,7 @@ export class StressSeat {
     return within(SEAT_MS_MAX, `${this.name}: ${what}`, Promise.race([answer, exit]));
   }
 
-  /** An error of its own, even if it was killed in the next moment. */
+  /** Reports that the thread crashed, even if it was killed just afterwards. */
   #died(code: number): void {
     const text = `${this.name} has died by itself: exit code=${code}, ${this.#failure}`;
     this.#onDeath(new Error(text, { cause: this.#failure }));

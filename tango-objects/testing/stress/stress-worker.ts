@@ -1,4 +1,7 @@
-/** Entry of a client thread of the kill stress: attaches and works until it is killed or stopped. */
+/**
+ * The entry point of a client thread in the kill stress. It attaches and works until it is killed or
+ * stopped.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Random } from '../../../actors/testing/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
@@ -27,7 +30,7 @@ const report = (what: StressReport): void => parentPort?.postMessage(what);
 void start();
 
 async function start(): Promise<void> {
-  // The package loads in a third of the time, but the classes of the other clients are made of its sources.
+  // The bundled package loads three times faster, but the other client kinds use classes from the sources.
   const isPlain = kind === 'log' || kind === 'operations';
   const { attach } = await (isPlain ? import('tangolog') : import('../../tango.ts'));
   const tango = await attach(handle, { link });

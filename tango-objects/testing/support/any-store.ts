@@ -1,4 +1,4 @@
-/** For tests: stores with whatever objects can hold, and the command that makes the same ones again. */
+/** Helpers for property tests of on-disk stores with arbitrary values. */
 import fc from 'fast-check';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -28,7 +28,10 @@ export const anyValue = fc.anything({
   ),
 });
 
-/** Checks `property` for random values; an error ends with the command that repeats it. */
+/**
+ * Checks `property` with random values. The error message ends with the command that reproduces the
+ * failure.
+ */
 export async function checkRandom<T>(
   test: string,
   values: fc.Arbitrary<T>,
@@ -43,7 +46,7 @@ export async function checkRandom<T>(
       {
         seed,
         numRuns,
-        // Smaller examples are worth looking for only where a run is short.
+        // Shrink counterexamples only if a single run is cheap.
         endOnFailure: runs.short < 100,
       },
     );

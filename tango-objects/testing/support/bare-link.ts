@@ -1,4 +1,4 @@
-/** What views want of a thread's link, for a client of a test log: no disk, no event loop, no mailboxes. */
+/** A minimal `ViewsLink` for a client of a test log, without a disk, an event loop or mailboxes. */
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { OpenGate } from '../../../runtime/log/open-gate.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
@@ -22,7 +22,7 @@ export class BareLink implements ViewsLink {
   readonly inTurns = <T>(result: Promise<T>): Promise<T> => result;
   readonly atTurnEnd = (task: () => void): void => queueMicrotask(task);
   rested: () => void = nothing;
-  /** A test that takes the client's steps itself replaces these two. */
+  /** A test that steps the client manually replaces `kick` and `drive`. */
   kick: () => void = nothing;
   drive = (done: () => boolean): void => assert(done(), 'a simulated client does not block');
 

@@ -1,4 +1,4 @@
-/** For tests: `CASE=words` runs the cases of a suite that have these words in their name, and no others. */
+/** Filters a suite: with `CASE=words`, only the tests whose names contain these words run. */
 type Cases = (name: string, body: never) => void;
 
 export function chosen<T extends Cases>(cases: T): T {

@@ -1,17 +1,17 @@
-/** For tests: what is kept. */
+/** Helpers for measuring retained memory. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Bytes of this thread's heap, without garbage. */
+/** Returns this thread's heap usage in bytes after a garbage collection. */
 export function heapBytes(): number {
   collectGarbage();
   return process.memoryUsage().heapUsed;
 }
 
-/** Also unmaps the memory of closed logs. */
+/** Forces a garbage collection, which also unmaps the memory of closed logs. */
 export function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
-  // While a flag is changed, each new thread compiles Node's own modules again.
+  // Reset the flag. While it differs from the default, every new thread recompiles Node's built-in modules.
   setFlagsFromString('--no-expose-gc');
 }

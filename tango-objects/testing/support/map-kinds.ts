@@ -1,4 +1,4 @@
-/** For tests: the three kinds of map, and what a feed tells of one. */
+/** Helpers that open each of the three kinds of map and read a map's change feed. */
 import type { MapChange } from '../../base/change-types.ts';
 import type { MapOptions } from '../../map/map-options.ts';
 import type { ReplicatedMap } from '../../map/replicated-map.ts';
@@ -10,7 +10,7 @@ export type AnyMap = ReplicatedMap<unknown, unknown>;
 
 const BY_VALUE: MapOptions = { indexes: { value: (value) => value } };
 
-/** Its name is its kind. */
+/** Opens a map of the given kind, using the kind as its name. */
 export function openMap(
   tango: Pick<Tango, 'map' | 'sortedMap'>,
   kind: MapKind,

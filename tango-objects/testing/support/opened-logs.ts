@@ -1,4 +1,4 @@
-/** For tests: logs that are opened and attached to, closed afterwards, and the code that a call ends with. */
+/** Helpers that open logs and clients, close them after a test, and capture error codes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,13 +21,13 @@ export class OpenedLogs {
     this.#defaults = defaults;
   }
 
-  /** See openLight. With KEPT=commit or KEPT=later the log is kept on disk, as an application opens it. */
+  /** Opens a log with `openLight`. With KEPT=commit or KEPT=later, it opens a regular on-disk log instead. */
   async open(options: OpenOptions = {}): Promise<Tango> {
     if (KEPT !== undefined) return this.openWithThreads(options);
     return this.add(await openLight(Tango, { ...this.#defaults, ...options }));
   }
 
-  /** As an application opens it. */
+  /** Opens a log with the public `open`, as an application does. */
   async openWithThreads(options: OpenOptions = {}): Promise<Tango> {
     return this.add(await open({ ...this.#kept(), ...this.#defaults, ...options }));
   }
@@ -36,7 +36,7 @@ export class OpenedLogs {
     return this.openWithThreads({ ...options, ...this.#kept(durability) });
   }
 
-  /** A further client in this thread, with views of its own. */
+  /** Attaches another client in this thread, with its own views. */
   async attach(tango: Tango): Promise<Tango> {
     return this.add(await attach(tango.handle));
   }
@@ -46,7 +46,7 @@ export class OpenedLogs {
     return tango;
   }
 
-  /** Those that are attached first. */
+  /** Closes everything in reverse order, so that attached clients close before their owner. */
   async close(): Promise<void> {
     for (const tango of this.#opened.splice(0).reverse()) await tango.close();
     for (const directory of this.#directories.splice(0)) rmSync(directory, { recursive: true });
@@ -60,7 +60,7 @@ export class OpenedLogs {
   }
 }
 
-/** 'none' when it succeeds; what is no TangoError is thrown. */
+/** Resolves to the code of the `TangoError` that `call` throws, or to 'none'. Other errors are rethrown. */
 export async function codeOf(call: () => unknown): Promise<string> {
   try {
     await call();
@@ -71,12 +71,12 @@ export async function codeOf(call: () => unknown): Promise<string> {
   return 'none';
 }
 
-/** As if no thread had decided anything: the next reader has to find out from the log. */
+/** Clears the shared verdict cache, so that the next reader must decide commits from the log. */
 export function forgetVerdicts(tango: Tango): void {
   new BigInt64Array(tango.handle.buffers.verdicts).fill(0n);
 }
 
-/** The internals of a thread's objects. */
+/** Returns a client's internal `Views`. */
 export function viewsOf(tango: Tango): Views {
   return (tango as unknown as { world: Views }).world;
 }

@@ -1,7 +1,7 @@
 /**
- * For tests: a client that appends records as they are made up, without a body that was run, a hold that
- * was announced or a thread that lives on: what writers leave that are slow, or dead. And what another
- * client appends can be met by entries just before it and just after it.
+ * A test client that appends hand-built records without running a transaction or announcing a hold. This
+ * simulates what slow or dead writers leave in the log. It can also intercept the client's own appends, so
+ * that a test can insert entries just before and just after them.
  */
 
 import { crc32 } from 'node:zlib';
@@ -47,7 +47,7 @@ export function updateOf(object: ObjectId, operation: unknown, ...keys: unknown[
   return updateWith(object, keys.map(encodeKey), encodeValue(operation, 'the change'));
 }
 
-/** What a transaction has read: a key, or without one the whole object. */
+/** Returns the read set for the given keys, or for the whole object if there are no keys. */
 export function readOf(object: ObjectId, ...keys: unknown[]): Read[] {
   if (keys.length === 0) return [{ object, key: undefined }];
   return keys.map((key) => ({ object, key: encodeKey(key) }));
@@ -57,7 +57,7 @@ export function commitOf(snapshot: Position, reads: readonly Read[], ...updates:
   return { kind: RecordKind.COMMIT, snapshot, reads, updates };
 }
 
-/** States of objects, as their checkpoint() tells them, and the lowest position that they refer to. */
+/** Each object's state, as `checkpoint()` returns it, and the lowest position that the state refers to. */
 export type States = readonly (readonly [object: ObjectId, state: unknown, lowest?: Position])[];
 
 export class ScriptedTango extends Tango {
@@ -69,7 +69,7 @@ export class ScriptedTango extends Tango {
     this.#parts = parts;
   }
 
-  /** Appends the records as one entry of the streams of all objects that they change; blocks. */
+  /** Synchronously appends the records as one entry, to the streams of all objects that they change. */
   write(...records: BatchRecord[]): Position {
     return this.#append(records, [...new Set(records.flatMap(objectsOf))]);
   }
@@ -78,14 +78,14 @@ export class ScriptedTango extends Tango {
     return this.#append([{ kind: RecordKind.PART, bytes }], streams);
   }
 
-  /** Appends a record in two parts, which say nothing before a record names them. */
+  /** Appends a record in two parts. The parts have no effect until another record refers to them. */
   writeParts(record: Commit | Update): readonly Position[] {
     const bytes = encodeRecord(record);
     const half = Math.ceil(bytes.length / 2);
     return [bytes.subarray(0, half), bytes.subarray(half)].map((piece) => this.writePart(piece));
   }
 
-  /** Appends the record that names them. */
+  /** Appends the LARGE record that refers to `parts`. */
   writeNaming(record: Commit | Update, parts: readonly Position[]): Position {
     const { length } = encodeRecord(record);
     const snapshot = record.kind === RecordKind.COMMIT ? record.snapshot : parts[0];
@@ -95,7 +95,7 @@ export class ScriptedTango extends Tango {
     );
   }
 
-  /** Appends a checkpoint that says what the index says, with these states. */
+  /** Appends a checkpoint with the given index and states. */
   writeCheckpoint(index: Omit<CheckpointIndex, 'sections'>, states: States): Position {
     const sections = states.map(([object, state, lowest]): Section => {
       const bytes = encodeState(state, 'a state', lowest === undefined ? [] : [{ from: lowest }]);
@@ -110,13 +110,13 @@ export class ScriptedTango extends Tango {
     return this.#append([record], [CHECKPOINTS_ID]);
   }
 
-  /** Trims the prefix below `position`; blocks. */
+  /** Synchronously trims the log below `position`. */
   trim(position: Position): void {
     const { link } = this.#parts;
     link.runSync(trimPrefix(link.client, position));
   }
 
-  /** Says that it needs `position`, until it says so of another one, or release(). */
+  /** Holds `position` until the next `hold()` or `release()`. */
   hold(position: Position): void {
     this.#parts.memory.views.hold(this.#parts.link.thread, position);
   }
@@ -125,18 +125,18 @@ export class ScriptedTango extends Tango {
     this.#parts.memory.views.release(this.#parts.link.thread);
   }
 
-  /** The lowest position that any thread says it needs; Infinity: none. */
+  /** The lowest position that any thread holds, or Infinity if there is no hold. */
   get lowestHold(): Position {
     const { views, threads } = this.#parts.memory;
     return views.lowestHold(threads.count, () => true);
   }
 
-  /** The next mark or checkpoint record of this client has entries of others around it. */
+  /** Runs the callbacks before and after this client's next mark or checkpoint record. */
   aroundMark(others: Around): void {
     this.aroundAppend(CHECKPOINTS_ID, others);
   }
 
-  /** This client's next append to `stream` has something else around it. */
+  /** Runs the callbacks before and after this client's next append to `stream`. */
   aroundAppend(stream: StreamId, { before = () => {}, after = () => {} }: Around): void {
     this.#atNextAppend(stream, (append, { done, failed }) => {
       before();
@@ -150,13 +150,13 @@ export class ScriptedTango extends Tango {
     });
   }
 
-  /** Appends an entry of the log's own. */
+  /** Appends a system entry. */
   appendSystem(payload: Uint8Array): void {
     const { link } = this.#parts;
     link.runSync(appendSystemEntry(link.client, payload));
   }
 
-  /** Calls `before` each time that this client is about to load the trim mark. */
+  /** Calls `before` whenever this client is about to load the trim mark. */
   beforeTrimMark(before: () => void): void {
     const { sequencer } = this.#parts.memory;
     const load = sequencer.trimMark.bind(sequencer);
@@ -166,7 +166,7 @@ export class ScriptedTango extends Tango {
     };
   }
 
-  /** Calls `before` right before this client's next append that waits for nothing. */
+  /** Calls `before` just before this client's next fast-path append. */
   beforeAppendAtOnce(before: () => void): void {
     const { lanes } = this.#parts.link.client;
     const { append } = lanes;
@@ -177,14 +177,14 @@ export class ScriptedTango extends Tango {
     };
   }
 
-  /** This client's next append to `stream` is made, and fails as the caller wants it. */
+  /** Makes this client's next append to `stream` reach the log but report the given error. */
   loseAppend(stream: StreamId, error: (position: Position) => Error): void {
     this.#atNextAppend(stream, (append, { failed }) => {
       append({ done: (position) => failed(error(position)), failed });
     });
   }
 
-  /** This client's next append to `stream` is not made. */
+  /** Makes this client's next append to `stream` fail without reaching the log. */
   refuseAppend(stream: StreamId, error: Error): void {
     this.#atNextAppend(stream, (_append, { failed }) => failed(error));
   }
@@ -200,14 +200,14 @@ export class ScriptedTango extends Tango {
     const append = client.append.bind(client);
     const { lanes } = client;
     const atOnce = lanes.append.bind(lanes);
-    // It takes the way on which there is something to wait for.
+    // Decline the fast path, so that the append takes the slow path.
     lanes.append = (payload, streams, urgent, kind) =>
       streams[0] === stream ? DECLINED : atOnce(payload, streams, urgent, kind);
     client.append = (payload, streams, urgent, completion, kind) => {
       if (streams[0] !== stream) return append(payload, streams, urgent, completion, kind);
       client.append = append;
       lanes.append = atOnce;
-      // What is appended before it is encoded in the same place.
+      // Copy the payload, because an append in the callback would reuse its buffer.
       const own = Uint8Array.from(payload);
       met((instead) => append(own, streams, urgent, instead, kind), {
         done: (position) => completion.done(position),

@@ -1,4 +1,4 @@
-/** For tests: values that tell what they are of, written over each other for as long as a test likes. */
+/** A workload that repeatedly overwrites a map with values that identify their key and writer. */
 import type { TangoLogMap } from '../../map/tango-log-map.ts';
 
 export interface WornValue {
@@ -13,9 +13,9 @@ export type WornMap = TangoLogMap<number, WornValue>;
 export interface Wear {
   readonly keys: number;
   readonly valueBytes: number;
-  /** Of the thread; whatever comes by chance. */
+  /** The writing thread's number, which also seeds the random keys. */
   readonly writer: number;
-  /** Turns, of a few changes each. */
+  /** The number of rounds. Each round makes a few changes. */
   readonly turns: number;
 }
 
@@ -25,7 +25,7 @@ export function wornValue(key: number, writer: number, count: number, bytes: num
   return { key, writer, count, fill: String.fromCharCode(97 + (key % 26)).repeat(bytes) };
 }
 
-/** Throws when the value is none that was set for the key. */
+/** Throws if the value was not written for this key. */
 export function checkWorn(key: number, value: WornValue | undefined, bytes: number): void {
   if (value === undefined) return;
   const { writer, count, fill } = value;
@@ -34,7 +34,7 @@ export function checkWorn(key: number, value: WornValue | undefined, bytes: numb
   throw new Error(`another value was read: key=${key}, value=${value.key}:${writer}:${count}`);
 }
 
-/** Sets keys by chance, and looks at what others have set; `told` is called after each turn. */
+/** Sets random keys and verifies values that any writer has set. Calls `told` after each round. */
 export async function wear(
   map: WornMap,
   { keys, valueBytes, writer, turns }: Wear,

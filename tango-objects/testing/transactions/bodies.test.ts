@@ -1,4 +1,6 @@
-/** Which changes a body may make, how many, and what it costs to take some of them back. */
+/**
+ * Tests which changes a transaction function may make, how many, and the cost of rolling some of them back.
+ */
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { suite } from 'uvu';
@@ -17,13 +19,13 @@ const logs = new OpenedLogs();
 
 bodies.after.each(() => logs.close());
 
-/** A log with a counter, and another one. */
+/** Opens a log with a counter, and a second log. */
 async function twoLogs() {
   const [tango, other] = [await logs.open(), await logs.open()];
   return { tango, other, own: await tango.counter('own') };
 }
 
-bodies('an object of another log is read in a body, and changed in none', async () => {
+bodies('a transaction can read but not change an object of another log', async () => {
   const { tango, other, own } = await twoLogs();
   for (const contract of CONTRACTS) {
     const caller = await Caller.open(contract, other, contract.name);
@@ -52,7 +54,7 @@ bodies('an object of another log is read in a body, and changed in none', async 
   assert.is(own.value, 0);
 });
 
-bodies('a body within that of another log may only read', async () => {
+bodies("a transaction nested in another log's transaction can only read", async () => {
   const { tango, other, own } = await twoLogs();
   const hits = await other.map<string, number>('hits');
   const queue = await other.queue<number>('queue');
@@ -83,7 +85,7 @@ bodies('a body within that of another log may only read', async () => {
   await hits.set('ann', 3);
 });
 
-bodies('two threads that wait for a job as the documentation shows append nothing', async () => {
+bodies('two threads that wait for a job with the documented pattern append nothing', async () => {
   const tango = await logs.open();
   const waiting = await Promise.all(
     [tango, await logs.attach(tango)].map(async (client) => {
@@ -97,7 +99,7 @@ bodies('two threads that wait for a job as the documentation shows append nothin
     }),
   );
   const tail = tango.log.tailSync();
-  // Each of these makes them look again.
+  // Each append makes both threads rerun their callback.
   for (let i = 0; i < 5; i++) {
     const before = waiting.map(({ looks }) => looks());
     tango.log.appendSync(new Uint8Array(1));
@@ -110,7 +112,7 @@ bodies('two threads that wait for a job as the documentation shows append nothin
   assert.equal((await Promise.all(waiting.map(({ job }) => job))).sort(), ['one', 'two']);
 });
 
-/** For each kind of object: a change of it that is made with others in one body. */
+/** Returns a change for each kind of object that can be repeated within one transaction. */
 async function changesOf(tango: Tango): Promise<Readonly<Record<string, (i: number) => unknown>>> {
   const register = await tango.register<number>('register');
   const counter = await tango.counter('counter');
@@ -145,7 +147,7 @@ function isOf(expected: Error): (error: unknown) => boolean {
   return (error) => error === expected;
 }
 
-bodies('to take back a part of a body costs as much as the part, in every object', async () => {
+bodies('the cost of rolling back a nested transaction depends only on its own changes', async () => {
   const tango = await logs.open();
   const { make } = Trials.prototype;
   let made = 0;
@@ -179,7 +181,7 @@ bodies('to take back a part of a body costs as much as the part, in every object
   }
 });
 
-/** Refuses what is below 0. */
+/** An object that rejects negative numbers. */
 class Numbers extends TangoObject<number> {
   static readonly typeName = 'numbers';
   #all: readonly number[] = [];
@@ -214,7 +216,7 @@ class Numbers extends TangoObject<number> {
   }
 }
 
-bodies('a part in which a change was refused leaves nothing to the next part', async () => {
+bodies('a nested transaction with a rejected change leaves nothing behind for the next one', async () => {
   const tango = await logs.open();
   const numbers = await tango.object(Numbers, 'numbers');
   const seen = tango.transactSync(() => {
@@ -236,7 +238,7 @@ bodies('a part in which a change was refused leaves nothing to the next part', a
   assert.equal(numbers.all, [1, 2]);
 });
 
-bodies('what is changed on stale views takes effect on what is there by then', async () => {
+bodies('a change made on a stale view applies to the state at commit time', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const [queue, same] = [await tango.queue<number>('queue'), await other.queue<number>('queue')];
@@ -251,7 +253,7 @@ bodies('what is changed on stale views takes effect on what is there by then', a
   assert.is(tango.log.tailSync(), tail);
 });
 
-bodies('an expected value is the same to a body however the caller has made it', async () => {
+bodies('compareAndSet in a transaction ignores the prototype, realm and symbols of the expected value', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   const [register, same] = [await tango.register('register'), await other.register('register')];
@@ -267,7 +269,7 @@ bodies('an expected value is the same to a body however the caller has made it',
   }
 });
 
-bodies('a body that changes too much is told so as soon as it does', async () => {
+bodies('a transaction throws as soon as its changes exceed the size limit', async () => {
   const tango = await logs.open();
   const map = await tango.map<number, string>('map');
   const tail = tango.log.tailSync();
@@ -280,7 +282,7 @@ bodies('a body that changes too much is told so as soon as it does', async () =>
   assert.ok(error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE', String(error));
   assert.match(error.message, /at most 16777216 bytes: divide it/);
   assert.is(made, Math.floor(2 ** 24 / 100_030));
-  // What a part has taken back does not count.
+  // Rolled-back changes do not count towards the limit.
   tango.transactSync(() => {
     for (let i = 0; i < 3; i++) assert.throws(() => tango.transactSync(tooMuch));
     map.setSync(0, 'one');
@@ -289,7 +291,7 @@ bodies('a body that changes too much is told so as soon as it does', async () =>
 });
 
 inLongRun(bodies)(
-  'many changes, of which parts are taken back, are in the end what the others make',
+  'after many nested transactions, only those that were not rolled back have an effect',
   async () => {
     const tango = await logs.open();
     const [map, set] = [await tango.map<number, number>('map'), await tango.set<number>('set')];

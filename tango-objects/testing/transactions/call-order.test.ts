@@ -1,6 +1,6 @@
 /**
- * Calls of one thread not awaited: each takes effect after the one before, also transactions that run
- * again, and the thread reads what it has changed. A conflict is made by another client within the body.
+ * The unawaited calls of one thread must take effect in call order, including retried transactions, and the
+ * thread must read its own changes. A second client causes conflicts from inside the transaction function.
  *
  *     SEED=7 node dist/tango-objects/testing/transactions/call-order.test.js
  */
@@ -19,7 +19,7 @@ import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 const DEADLINE_MS = 60_000;
 const CALLS = 200;
 const SEEDS = process.env.SEED === undefined ? someOf([1, 2, 3], 1) : [Number(process.env.SEED)];
-/** What every call writes its number to. */
+/** The key to which every call writes its number. */
 const LAST = 'last call';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
@@ -55,7 +55,7 @@ for (const link of LINKS) {
     assert.equal([...other], [...map]);
   });
 
-  order(`what was called before close() is in the log: ${link}`, async () => {
+  order(`calls made before close() reach the log: ${link}`, async () => {
     const { tango, map, other } = await twoClients(link, 'attached');
     const calls = [map.set('a', 1), map.update('a', (a = 0) => a + 1), map.set('b', 3)];
     await tango.close();
@@ -65,7 +65,7 @@ for (const link of LINKS) {
   });
 }
 
-order('a call that fails does not keep back those after it', async () => {
+order('a failed call does not block later calls', async () => {
   const { tango, map } = await twoClients('mailbox');
   const failing = codeOf(() => tango.transact(() => map.set('a', Symbol('no') as never)));
   const refused = codeOf(() => map.set('x'.repeat(70_000), 1));
@@ -75,7 +75,7 @@ order('a call that fails does not keep back those after it', async () => {
   assert.is(map.get('a'), 1);
 });
 
-/** Its checkpoint() reads as its users do, while changes of this thread are on their way. */
+/** An object whose `checkpoint()` uses its public read, possibly while this thread has changes in flight. */
 class Lines extends TangoObject<string> {
   #lines: string[] = [];
   get lines(): readonly string[] {
@@ -97,7 +97,7 @@ class Lines extends TangoObject<string> {
 
 for (const link of LINKS) {
   order(
-    `an object that reads itself in checkpoint() waits for no other call: ${link}`,
+    `an object that reads itself in checkpoint() does not wait for other calls: ${link}`,
     async () => {
       const tango = await logs.open({ link, logBytes: 2 ** 20 });
       const lines = await tango.object(Lines, 'lines');
@@ -114,7 +114,7 @@ for (const link of LINKS) {
   );
 }
 
-order('apply() runs no transaction', async () => {
+order('apply() cannot run a transaction', async () => {
   const tango = await logs.open();
   class Meddler extends Lines {
     protected override apply(line: string): number {
@@ -127,7 +127,7 @@ order('apply() runs no transaction', async () => {
   assert.is(error.cause.code, 'ERR_UNSUPPORTED');
 });
 
-order('bodies and signals of another realm are taken for what they are', async () => {
+order('recognizes async functions and signals from another realm', async () => {
   const { tango, map } = await twoClients('direct');
   for (const body of ['async () => 1', '() => Promise.resolve(1)', '(function* () {})']) {
     const code = await codeOf(() => tango.transact<unknown>(runInNewContext(body)));

@@ -1,9 +1,8 @@
 /**
- * What decides a commit, case by case, over entries that are made up (protocol.md#commit): every way to
- * read the log has to find the same, whether it was told the verdict or not. CASE= runs those
- * with it in their name.
+ * Tests each commit rule with hand-built entries (protocol.md#commit). Every kind of reader must reach the
+ * same decision, with or without a cached verdict. `CASE=` selects tests by name.
  *
- * The objects are counters whose changes have keys, so that the sum tells which records took effect.
+ * The objects are counters whose changes carry keys, so the sum shows which records took effect.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -37,7 +36,7 @@ rules.after.each(() => logs.close());
 interface World {
   readonly tango: Tango;
   readonly writer: ScriptedTango;
-  /** Plays every entry soon after it was written. */
+  /** Reads object b on a client that plays every entry soon after it is written. */
   readonly eager: () => number;
 }
 
@@ -50,12 +49,12 @@ async function world(options: OpenOptions = {}, opening = logs.open(options)): P
   return { tango, writer, eager: () => b.value };
 }
 
-/** For clients over the mailbox link. */
+/** Opens the log with actor threads, which clients on the mailbox link need. */
 function withThreads(options?: OpenOptions): Promise<World> {
   return world(options, logs.openWithThreads(options));
 }
 
-/** What object b is for a thread that begins now and was told no verdict. */
+/** Resolves to the value of object b on a new client without cached verdicts. */
 async function late(tango: Tango, names: readonly string[]): Promise<number> {
   forgetVerdicts(tango);
   const other = await logs.attach(tango);
@@ -77,7 +76,7 @@ async function inHistory(tango: Tango): Promise<number> {
   return (await (await tango.at(tango.log.tailSync())).counter('b')).value;
 }
 
-/** Every thread finds the same sum in b. */
+/** Asserts that every kind of reader finds the same sum in object b. */
 async function agreeOn(expected: number, { tango, eager }: World): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
@@ -91,7 +90,10 @@ async function agreeOn(expected: number, { tango, eager }: World): Promise<void>
 
 type Entry = (at: number) => readonly BatchRecord[];
 
-/** Entries one after the other; each is told where the first one is. The sum of b at the end. */
+/**
+ * Each case has the expected final sum of b and a series of entries. Each entry receives the position of
+ * the first.
+ */
 const CASES: readonly (readonly [title: string, sum: number, ...entries: Entry[]])[] = [
   [
     'a key that was read is changed',
@@ -221,9 +223,9 @@ for (const [title, sum, ...entries] of CASES) {
   });
 }
 
-rules('a verdict that was told is of its own entry', async () => {
+rules('a cached verdict is used only for its own entry', async () => {
   const { tango, writer, eager } = await world();
-  // One slot for all positions.
+  // A cache with a single slot for all positions.
   const verdicts = new SharedArrayBuffer(8);
   const { handle } = tango;
   const at = tango.log.tailSync();
@@ -240,12 +242,13 @@ rules('a verdict that was told is of its own entry', async () => {
   }
 });
 
-inLongRun(rules)('a commit further from its snapshot than the conflict window aborts', async () => {
+inLongRun(rules)('a commit aborts if its snapshot is older than the conflict window', async () => {
   const { tango, writer, eager } = await world({ logBytes: 64 * MIB, entryBytesMax: 1024 });
   const at = tango.log.tailSync();
   const nothing = new Uint8Array(1);
   while (tango.log.tailSync() < at + CONFLICT_WINDOW - 2) tango.log.appendSync(nothing);
-  // The log has entries of its own now and then: which of them are too far is asked of each.
+  // The log occasionally appends system entries, so compute from each position whether the commit is too
+  // far.
   let expected = 0;
   for (const amount of [1, 10, 100, 1000, 10_000]) {
     const position = writer.write(commitOf(at, readOf(A, 'x'), updateOf(B, amount)));
@@ -258,13 +261,13 @@ inLongRun(rules)('a commit further from its snapshot than the conflict window ab
 });
 
 rules(
-  'a large record takes effect where it is named, and once all of its parts are there',
+  'a large record takes effect at the entry that lists its parts',
   async () => {
     const all = await world();
     const { tango, writer, eager } = all;
     const at = tango.log.tailSync();
     const update = updateOf(B, 1, 'a long key'.repeat(9));
-    // What no entry names is nothing, though it is a whole change.
+    // A part that no record refers to has no effect, even if it contains a whole change.
     writer.writePart(encodeRecord(update), [B]);
     const parts = writer.writeParts(update);
     assert.is(eager(), 0);
@@ -285,20 +288,20 @@ rules(
 const LOST = (position: number): Error =>
   new TangoError('ERR_TIMEOUT', 'the outcome is unknown', { position });
 
-rules('a change whose outcome is unknown is looked for', async () => {
+rules('a change whose outcome is unknown is resolved by reading the log', async () => {
   const { tango, writer } = await world();
   const b = await writer.counter('b');
   const before = tango.log.tailSync();
   writer.loseAppend(B, LOST);
   assert.is(b.addSync(1), 1, 'it is there');
-  // Another entry is where its own was granted.
+  // The reported position holds a different entry.
   writer.loseAppend(B, () => LOST(before - 1));
   assert.is(await codeOf(() => b.addSync(10)), 'ERR_TIMEOUT');
   writer.loseAppend(B, () => LOST(before));
   assert.is(await codeOf(() => b.addSync(100)), 'ERR_TIMEOUT', 'an entry of its own before');
 });
 
-rules('what decides a commit is held, from before the body runs until it is decided', async () => {
+rules('the snapshot is held, from before the function runs until the commit is decided', async () => {
   const { tango, writer } = await world();
   const b = await writer.counter('b');
   const map = await writer.map<string, number>('m');
@@ -313,13 +316,13 @@ rules('what decides a commit is held, from before the body runs until it is deci
     b.addSync(1);
   });
   assert.equal(all(), [at, at, at, none]);
-  // Entries that this thread has not played: its own lowest position is the one it needs.
+  // With unplayed entries in the log, the thread must hold its view's position.
   at = await writer.sync();
   tango.log.appendSync(new Uint8Array(1));
   writer.aroundAppend(C, { before: note });
   writer.transactSync(() => map.setSync('x', 1), { stale: true });
   assert.equal(all(), [at, none]);
-  // A change that asks for its result needs what is between the view and itself.
+  // A change that awaits its result needs the entries between the view and its own position.
   at = await writer.sync();
   tango.log.appendSync(new Uint8Array(1));
   writer.aroundAppend(B, { before: note });
@@ -340,7 +343,7 @@ rules('what decides a commit is held, from before the body runs until it is deci
 
 for (const keys of [['x'], ['x', 'y']]) {
   rules(
-    `a commit of ${keys} leaves its reads out only at the position of its snapshot`,
+    `a commit of ${keys} omits its read set only at the position of its snapshot`,
     async () => {
       const { tango, writer } = await world();
       const [own, other] = await Promise.all(
@@ -375,7 +378,7 @@ for (const keys of [['x'], ['x', 'y']]) {
   );
 }
 
-rules('an entry that a read has played before its writer is told is not played again', async () => {
+rules('an entry that a read played before the append was acknowledged is not played again', async () => {
   const { tango } = await withThreads();
   const writer = await attachScripted(tango.handle, 'mailbox');
   logs.add(writer);
@@ -403,7 +406,7 @@ rules('a change waits for the large one before it', async () => {
   assert.is(map.get('k'), 'small');
 });
 
-/** More than this is far: playback looks for a checkpoint to go on from. */
+/** A view that is further behind than this searches for a checkpoint to jump to. */
 const FAR = 4096;
 const LATEST_MS = 5000;
 
@@ -413,11 +416,11 @@ inLongRun(rules)('a change that waits for its outcome is not passed by a checkpo
   logs.add(other);
   const b = await other.counter('b');
   const at = tango.log.tailSync();
-  // In a turn of the event loop that has just begun, changes are sent at its end.
+  // Start a fresh event-loop tick, so that the change is sent at its end.
   await new Promise((resolve) => setImmediate(resolve));
   const adding = b.add(1);
   await null;
-  // The request for a token leaves, and the thread that waits for the answer does not turn meanwhile.
+  // This sends the token request. The thread then does not yield, so it cannot process the reply yet.
   other.log.readSync(0);
   const end = performance.now() + LATEST_MS;
   while (tango.log.tailSync() === at && performance.now() < end);
@@ -426,7 +429,7 @@ inLongRun(rules)('a change that waits for its outcome is not passed by a checkpo
   const covered = tango.log.tailSync();
   const states = [[B, 1]] as const;
   writer.writeCheckpoint({ covered, limit: covered, limitBefore: 0, aborted: [] }, states);
-  // It plays to the tail without a look at how far that is.
+  // `checkpoint()` plays to the tail regardless of the distance.
   const [sum] = await Promise.all([adding, other.checkpoint()]);
   assert.is(sum, 1);
   assert.is(b.value, 1);

@@ -1,4 +1,4 @@
-/** For tests: a worker thread that changes keys in small transactions until the log is closed. */
+/** A worker that changes keys in small transactions until the log is closed. */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { attach, TangoError } from 'tangolog';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
@@ -23,7 +23,7 @@ async function contend({ handle, map: name, keys }: ContenderData): Promise<void
         next = (next + 1) % keys;
         tango.transactSync(increase);
       }
-      // The owner's closing is learnt in a turn of the event loop.
+      // Yield to the event loop, so that the thread learns when the owner closes.
       await new Promise((resolve) => setImmediate(resolve));
     }
   } catch (error) {

@@ -1,4 +1,4 @@
-/** A large transaction against many small ones: it gets through, and so do they. */
+/** A large transaction competes with many small transactions, and both must make progress. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,7 +12,10 @@ import type { ContenderData } from './contender-worker.ts';
 const DEADLINE_MS = 60_000;
 const KEYS = 100;
 const CONTENDERS = 2;
-/** Longer than several small transactions take: without precedence it would lose each time. */
+/**
+ * Longer than several small transactions, so that the large transaction would always lose without
+ * precedence.
+ */
 const BODY_MS = 10;
 const CONTENDER = new URL(
   `./contender-worker${extname(fileURLToPath(import.meta.url))}`,
@@ -22,7 +25,7 @@ const CONTENDER = new URL(
 const fairness = suite('fairness');
 
 for (const link of LINKS) {
-  fairness(`a transaction over all keys gets through against small ones: ${link}`, async () => {
+  fairness(`a transaction over all keys commits despite contending small transactions: ${link}`, async () => {
     const tango = await open({ link, logBytes: 16 * 2 ** 20 });
     const map = await tango.map<number, number>('m');
     const workerData: ContenderData = { handle: tango.handle, map: 'm', keys: KEYS };
@@ -47,7 +50,7 @@ for (const link of LINKS) {
         return sum;
       };
       const sums: number[] = [];
-      await until('there were conflicts, and the others go on as well', async () => {
+      await until('conflicts, and progress in the other threads', async () => {
         const sum = await tango.transact(total, { retries: 30 });
         return sums.push(sum) >= 5 && sum > sums[0] && runs > sums.length;
       });

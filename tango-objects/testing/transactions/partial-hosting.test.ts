@@ -1,6 +1,6 @@
 /**
- * Threads that host some of the objects (protocol.md#commit): what a commit has read may
- * be of objects that a thread does not host, and its writer may be dead. Each thread finds the same.
+ * Tests threads that host only some objects (protocol.md#commit). A commit may have read objects that a
+ * thread does not host, and its writer may be dead. Every thread must still reach the same decision.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -30,7 +30,9 @@ hosting.after.each(() => logs.close());
 
 type Numbers = TangoMap<string, number>;
 
-/** A commit that reads a key of A and changes C, and may be in conflict with a change in between. */
+/**
+ * Runs a transaction that reads a key of A and changes C, with or without a conflicting change in between.
+ */
 async function readAWriteC(conflicts: boolean): Promise<{ tango: Tango; committed: boolean }> {
   const tango = await logs.open();
   const [a, c] = [await tango.map<string, number>('a'), await tango.map<string, number>('c')];
@@ -64,7 +66,7 @@ for (const conflicts of [false, true]) {
       assert.is(committed, !conflicts);
       if (!isTold) forgetVerdicts(tango);
       const consumer = await logs.attach(tango);
-      // Its writer is gone, and no other thread hosts what it has read.
+      // The consumer does not host the object that the commit read, and must decide without the writer.
       const c = await consumer.map<string, number>('c');
       assert.is(c.get('x'), committed ? 11 : 0);
       assert.is(c.get('last'), 1, 'what is above it is played as well');
@@ -73,7 +75,7 @@ for (const conflicts of [false, true]) {
 }
 
 hosting(
-  'far behind, a thread goes along the streams of its objects, and finds the same',
+  'a thread that is far behind follows the streams of its objects and reaches the same state',
   async () => {
     const tango = await logs.open();
     const consumer = await logs.attach(tango);
@@ -109,7 +111,7 @@ hosting(
   },
 );
 
-inLongRun(hosting)('a snapshot that is too old aborts, in every thread', async () => {
+inLongRun(hosting)('a commit whose snapshot is too old aborts in every thread', async () => {
   const tango = await logs.open({ entryBytesMax: 1024 });
   const map = await tango.map<string, number>('m');
   const other = await logs.attach(tango);
@@ -141,7 +143,7 @@ async function newClient(tango: Tango, names: readonly string[]): Promise<Client
   return { tango, maps };
 }
 
-/** Reads and changes some keys at random; others do things in the midst of it. */
+/** Reads and changes random keys. `between` lets other clients act in the middle of the transaction. */
 function randomTransaction(client: Client, random: Random, between: () => void): void {
   const { tango, maps } = client;
   const list = [...maps.values()];
@@ -162,8 +164,8 @@ function randomTransaction(client: Client, random: Random, between: () => void):
 }
 
 /**
- * The maps as a plain reading of the whole log has them: a version for every key there ever was, and
- * nothing that runtime/objects decides by.
+ * A reference implementation: rebuilds the maps from the whole log with a version for every key, without
+ * using the decision logic of runtime/objects.
  */
 async function plainReading(tango: Tango): Promise<Map<string, [string, number][]>> {
   const parts = new Map<number, Uint8Array>();
@@ -252,7 +254,7 @@ const SEED = Number(process.env.SEED ?? 0);
 const SEEDS = amount('SEEDS', { short: 2, long: 100 });
 
 hosting(
-  `threads with some of the objects each agree on all they have, ${SEEDS} seeds`,
+  `threads that host different subsets of the objects agree, ${SEEDS} seeds`,
   async () => {
     const first = SEED > 0 ? SEED : 1;
     for (let seed = first; seed < first + (SEED > 0 ? 1 : SEEDS); seed++) {
