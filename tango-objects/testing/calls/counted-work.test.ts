@@ -60,51 +60,60 @@ async function withObjects(count: number): Promise<Tango> {
   return tango;
 }
 
-work('the cost of opening an object after a checkpoint is independent of the number of objects', async () => {
-  const opening = async (count: number): Promise<Work> => {
-    const tango = await withObjects(count);
-    await tango.checkpoint();
-    const other = await logs.attach(tango);
-    // The first open reads the checkpoint's list of objects.
-    await other.counter('c1');
-    await other.sync();
-    return workOf(async () => assert.is((await other.counter('c2')).value, 1));
-  };
-  expectSame(await opening(30), await opening(300));
-});
+work(
+  'the cost of opening an object after a checkpoint is independent of the number of objects',
+  async () => {
+    const opening = async (count: number): Promise<Work> => {
+      const tango = await withObjects(count);
+      await tango.checkpoint();
+      const other = await logs.attach(tango);
+      // The first open reads the checkpoint's list of objects.
+      await other.counter('c1');
+      await other.sync();
+      return workOf(async () => assert.is((await other.counter('c2')).value, 1));
+    };
+    expectSame(await opening(30), await opening(300));
+  },
+);
 
-work('the cost of opening a current or historical object is independent of the number of checkpoints', async () => {
-  const opening = async (checkpoints: number): Promise<[now: Work, past: Work, feed: Work]> => {
-    const tango = await withObjects(10);
-    for (let i = 0; i < checkpoints; i++) await tango.checkpoint();
-    const position = await tango.sync();
-    await (await tango.counter('new')).add(1);
-    const now = await workOf(() => tango.counter('newer'));
-    const past = await workOf(async () => (await tango.at(position)).counter('c1'));
-    const feed = await workOf(async () => {
-      for await (const { updates } of tango.changes({ from: position, to: await tango.sync() })) {
-        assert.is(updates.length, 1);
-        break;
-      }
-    });
-    return [now, past, feed];
-  };
-  const few = await opening(4);
-  for (const [i, many] of (await opening(40)).entries()) expectSame(few[i], many);
-});
+work(
+  'the cost of opening a current or historical object is independent of the number of checkpoints',
+  async () => {
+    const opening = async (checkpoints: number): Promise<[now: Work, past: Work, feed: Work]> => {
+      const tango = await withObjects(10);
+      for (let i = 0; i < checkpoints; i++) await tango.checkpoint();
+      const position = await tango.sync();
+      await (await tango.counter('new')).add(1);
+      const now = await workOf(() => tango.counter('newer'));
+      const past = await workOf(async () => (await tango.at(position)).counter('c1'));
+      const feed = await workOf(async () => {
+        for await (const { updates } of tango.changes({ from: position, to: await tango.sync() })) {
+          assert.is(updates.length, 1);
+          break;
+        }
+      });
+      return [now, past, feed];
+    };
+    const few = await opening(4);
+    for (const [i, many] of (await opening(40)).entries()) expectSame(few[i], many);
+  },
+);
 
-inLongRun(work)('the cost of opening a rarely changed object is independent of changes to other objects', async () => {
-  const opening = async (changes: number): Promise<Work> => {
-    const tango = await logs.open();
-    const [busy, quiet] = [await tango.counter('busy'), await tango.counter('quiet')];
-    for (let i = 0; i < changes; i++) busy.addSync(1);
-    quiet.addSync(1);
-    const past = await tango.at(await tango.sync());
-    return workOf(async () => assert.is((await past.counter('quiet')).value, 1));
-  };
-  expectSame(await opening(70_000), await opening(90_000));
-  assert.ok((await opening(70_000)).loaded < 50, 'it goes from entry to entry');
-});
+inLongRun(work)(
+  'the cost of opening a rarely changed object is independent of changes to other objects',
+  async () => {
+    const opening = async (changes: number): Promise<Work> => {
+      const tango = await logs.open();
+      const [busy, quiet] = [await tango.counter('busy'), await tango.counter('quiet')];
+      for (let i = 0; i < changes; i++) busy.addSync(1);
+      quiet.addSync(1);
+      const past = await tango.at(await tango.sync());
+      return workOf(async () => assert.is((await past.counter('quiet')).value, 1));
+    };
+    expectSame(await opening(70_000), await opening(90_000));
+    assert.ok((await opening(70_000)).loaded < 50, 'it goes from entry to entry');
+  },
+);
 
 /** An object that counts the calls of `checkpoint()`. */
 class Asked extends TangoObject<number> {
@@ -146,78 +155,78 @@ async function openAsked(tango: Tango): Promise<Asked[]> {
   return Promise.all(names.map((name) => tango.object(Asked, name)));
 }
 
-inLongRun(work)(
-  'a checkpoint collects only a few object states per event-loop tick',
+inLongRun(work)('a checkpoint collects only a few object states per event-loop tick', async () => {
+  const tango = await logs.open();
+  const all = await openAsked(tango);
+  await Promise.all(all.map((one) => one.add(1)));
+  let most = 0;
+  let isOn = true;
+  let before = Asked.count;
+  const look = (): void => {
+    most = Math.max(most, Asked.count - before);
+    before = Asked.count;
+    if (isOn) setImmediate(look);
+  };
+  setImmediate(look);
+  Asked.isSlow = true;
+  try {
+    const ended = tango.checkpoint();
+    const begun = Asked.count;
+    while (Asked.count < begun + CHANGED) await new Promise((resolve) => setImmediate(resolve));
+    // These objects change during the collection, so their states must be collected before the change.
+    for (let i = 0; i < CHANGED; i++) await all[OBJECTS - 1 - i].add(1);
+    const covered = await ended;
+    const changes = new Map<string, number>();
+    for await (const { updates } of tango.changes({ from: 0, to: covered })) {
+      for (const { object } of updates) changes.set(object, (changes.get(object) ?? 0) + 1);
+    }
+    const past = await tango.at(covered);
+    let isMeanwhile = false;
+    for (const { name, value } of all.slice(-CHANGED)) {
+      const then = (await past.object(Asked, name)).value;
+      assert.is(then, changes.get(name), name);
+      isMeanwhile ||= then < value;
+    }
+    assert.ok(isMeanwhile, 'some have changed since the mark');
+  } finally {
+    Asked.isSlow = false;
+    isOn = false;
+  }
+  assert.ok(before >= OBJECTS / 2, 'all of them were asked');
+  assert.ok(most <= OBJECTS / 10, `${most} states in a turn`);
+});
+
+work(
+  'a mark makes views compute their digests incrementally, and all of them eventually',
   async () => {
     const tango = await logs.open();
     const all = await openAsked(tango);
+    const other = await logs.attach(tango);
+    const same = await openAsked(other);
     await Promise.all(all.map((one) => one.add(1)));
-    let most = 0;
-    let isOn = true;
-    let before = Asked.count;
-    const look = (): void => {
-      most = Math.max(most, Asked.count - before);
-      before = Asked.count;
-      if (isOn) setImmediate(look);
-    };
-    setImmediate(look);
-    Asked.isSlow = true;
-    try {
-      const ended = tango.checkpoint();
-      const begun = Asked.count;
-      while (Asked.count < begun + CHANGED) await new Promise((resolve) => setImmediate(resolve));
-      // These objects change during the collection, so their states must be collected before the change.
-      for (let i = 0; i < CHANGED; i++) await all[OBJECTS - 1 - i].add(1);
-      const covered = await ended;
-      const changes = new Map<string, number>();
-      for await (const { updates } of tango.changes({ from: 0, to: covered })) {
-        for (const { object } of updates) changes.set(object, (changes.get(object) ?? 0) + 1);
+    await other.sync();
+    Asked.error = 1;
+    await all[OBJECTS - 1].add(1);
+    Asked.error = 0;
+    assert.is(same[OBJECTS - 1].value, 2);
+    const ended = tango.checkpoint();
+    await ended;
+    const before = Asked.count;
+    assert.is(same[0].value, 1);
+    assert.ok(Asked.count - before < OBJECTS / 2, `${Asked.count - before} at once`);
+    const end = Date.now() + 10_000;
+    for (;;) {
+      try {
+        assert.type(same[OBJECTS - 1].value, 'number');
+      } catch (error) {
+        assert.is((error as { code?: string }).code, 'ERR_CORRUPT');
+        break;
       }
-      const past = await tango.at(covered);
-      let isMeanwhile = false;
-      for (const { name, value } of all.slice(-CHANGED)) {
-        const then = (await past.object(Asked, name)).value;
-        assert.is(then, changes.get(name), name);
-        isMeanwhile ||= then < value;
-      }
-      assert.ok(isMeanwhile, 'some have changed since the mark');
-    } finally {
-      Asked.isSlow = false;
-      isOn = false;
+      assert.ok(Date.now() < end, 'the view that differs is told');
+      await new Promise((resolve) => setTimeout(resolve, 1));
     }
-    assert.ok(before >= OBJECTS / 2, 'all of them were asked');
-    assert.ok(most <= OBJECTS / 10, `${most} states in a turn`);
+    assert.is(same[0].value, 1, 'the others go on');
   },
 );
-
-work('a mark makes views compute their digests incrementally, and all of them eventually', async () => {
-  const tango = await logs.open();
-  const all = await openAsked(tango);
-  const other = await logs.attach(tango);
-  const same = await openAsked(other);
-  await Promise.all(all.map((one) => one.add(1)));
-  await other.sync();
-  Asked.error = 1;
-  await all[OBJECTS - 1].add(1);
-  Asked.error = 0;
-  assert.is(same[OBJECTS - 1].value, 2);
-  const ended = tango.checkpoint();
-  await ended;
-  const before = Asked.count;
-  assert.is(same[0].value, 1);
-  assert.ok(Asked.count - before < OBJECTS / 2, `${Asked.count - before} at once`);
-  const end = Date.now() + 10_000;
-  for (;;) {
-    try {
-      assert.type(same[OBJECTS - 1].value, 'number');
-    } catch (error) {
-      assert.is((error as { code?: string }).code, 'ERR_CORRUPT');
-      break;
-    }
-    assert.ok(Date.now() < end, 'the view that differs is told');
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-  assert.is(same[0].value, 1, 'the others go on');
-});
 
 work.run();

@@ -98,7 +98,7 @@ fastPath('after a full disk', async () => {
   await untilFast(tango);
   const { sequencer } = viewsOf(tango).client.memory;
   sequencer.refuse(DISK_FULL);
-  await until('the journal finds room', () => sequencer.refused() === 0);
+  await until('the journal finds free space', () => sequencer.refused() === 0);
   await untilFast(tango);
 });
 

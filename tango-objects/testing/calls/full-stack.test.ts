@@ -11,36 +11,33 @@ fullStack.after.each(() => logs.close());
 /** Within this many frames of a stack overflow, an append may or may not succeed. */
 const FRAMES = 60;
 
-inLongRun(fullStack)(
-  'a stack overflow during an append does not block other appends',
-  async () => {
-    const tango = await logs.openWithThreads();
-    const other = await logs.attach(tango);
-    const payload = new Uint8Array(20);
-    const append = (): number => tango.log.appendSync(payload, { streams: [5] });
-    for (let i = 0; i < 5000; i++) append();
-    let refused = 0;
-    /** Returns the number of frames that fit below this call. */
-    const recurse = (): number => {
-      let below = 0;
+inLongRun(fullStack)('a stack overflow during an append does not block other appends', async () => {
+  const tango = await logs.openWithThreads();
+  const other = await logs.attach(tango);
+  const payload = new Uint8Array(20);
+  const append = (): number => tango.log.appendSync(payload, { streams: [5] });
+  for (let i = 0; i < 5000; i++) append();
+  let refused = 0;
+  /** Returns the number of frames that fit below this call. */
+  const recurse = (): number => {
+    let below = 0;
+    try {
+      below = recurse() + 1;
+    } catch {}
+    if (below < FRAMES) {
       try {
-        below = recurse() + 1;
-      } catch {}
-      if (below < FRAMES) {
-        try {
-          append();
-        } catch {
-          refused++;
-        }
+        append();
+      } catch {
+        refused++;
       }
-      return below;
-    };
-    const from = (calls: number): number => (calls === 0 ? recurse() : from(calls - 1));
-    for (let calls = 0; calls < 100; calls++) from(calls % 16);
-    assert.ok(refused > 0);
-    const position = append();
-    assert.ok((await other.log.append(payload)) > position);
-  },
-);
+    }
+    return below;
+  };
+  const from = (calls: number): number => (calls === 0 ? recurse() : from(calls - 1));
+  for (let calls = 0; calls < 100; calls++) from(calls % 16);
+  assert.ok(refused > 0);
+  const position = append();
+  assert.ok((await other.log.append(payload)) > position);
+});
 
 fullStack.run();

@@ -52,46 +52,46 @@ const WRITERS: readonly (readonly [string, (tango: Tango, set: (i: number) => vo
 
 for (const [how, write] of WRITERS) {
   for (const entryBytesMax of someOf([2 ** 16, 2 ** 20], 1)) {
-    costs(`reading a value from the log does not copy the other values of ${how}, ${entryBytesMax}`, async () => {
-      const tango = await logs.open({ entryBytesMax });
-      const map = await tango.map<number, string>('m', { values: 'log' });
-      const ledgers = await tango.ledgers('l');
-      const ledger = ledgers.createSync();
-      const promises: Promise<unknown>[] = [];
-      write(tango, (i) => promises.push(map.set(i, `${VALUE}${i}`)));
-      write(tango, (i) => promises.push(ledgers.append(ledger, Buffer.from(`${i}`))));
-      await Promise.all(promises);
-      assert.is(map.size, COUNT);
-      // The first read indexes the other values, once for each entry or transaction.
-      const reads = Array.from({ length: 50 }, (_, i) => (i * 997) % COUNT);
-      const readAll = (): void => {
-        for (const i of reads) {
-          assert.is(map.get(i), `${VALUE}${i}`);
-          assert.is(String(ledgers.read(ledger, i, i + 1)[0]), `${i}`);
-        }
-      };
-      readAll();
-      const bytes = await bytesCopied(readAll);
-      assert.ok(bytes > 0 && bytes <= 2 * reads.length * A_VALUE_MAX, `copied: ${bytes}`);
-    });
+    costs(
+      `reading a value from the log does not copy the other values of ${how}, ${entryBytesMax}`,
+      async () => {
+        const tango = await logs.open({ entryBytesMax });
+        const map = await tango.map<number, string>('m', { values: 'log' });
+        const ledgers = await tango.ledgers('l');
+        const ledger = ledgers.createSync();
+        const promises: Promise<unknown>[] = [];
+        write(tango, (i) => promises.push(map.set(i, `${VALUE}${i}`)));
+        write(tango, (i) => promises.push(ledgers.append(ledger, Buffer.from(`${i}`))));
+        await Promise.all(promises);
+        assert.is(map.size, COUNT);
+        // The first read indexes the other values, once for each entry or transaction.
+        const reads = Array.from({ length: 50 }, (_, i) => (i * 997) % COUNT);
+        const readAll = (): void => {
+          for (const i of reads) {
+            assert.is(map.get(i), `${VALUE}${i}`);
+            assert.is(String(ledgers.read(ledger, i, i + 1)[0]), `${i}`);
+          }
+        };
+        readAll();
+        const bytes = await bytesCopied(readAll);
+        assert.ok(bytes > 0 && bytes <= 2 * reads.length * A_VALUE_MAX, `copied: ${bytes}`);
+      },
+    );
   }
 }
 
-inLongRun(costs)(
-  'relocation reads each value of a transaction separately',
-  async () => {
-    const tango = await logs.open();
-    const map = await tango.map<number, string>('m', { values: 'log' });
-    tango.transactSync(() => {
-      for (let i = 0; i < COUNT; i++) map.setSync(i, VALUE);
-    });
-    const before = tango.log.tailSync();
-    const bytes = await bytesCopied(async () => tango.forget(await tango.checkpoint()));
-    assert.is(tango.log.readSync(before - 1).kind, 'trimmed');
-    assert.ok(bytes > 0 && bytes <= 2 * COUNT * A_VALUE_MAX, `copied: ${bytes}`);
-    assert.is(map.get(COUNT - 1), VALUE);
-  },
-);
+inLongRun(costs)('relocation reads each value of a transaction separately', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<number, string>('m', { values: 'log' });
+  tango.transactSync(() => {
+    for (let i = 0; i < COUNT; i++) map.setSync(i, VALUE);
+  });
+  const before = tango.log.tailSync();
+  const bytes = await bytesCopied(async () => tango.forget(await tango.checkpoint()));
+  assert.is(tango.log.readSync(before - 1).kind, 'trimmed');
+  assert.ok(bytes > 0 && bytes <= 2 * COUNT * A_VALUE_MAX, `copied: ${bytes}`);
+  assert.is(map.get(COUNT - 1), VALUE);
+});
 
 /** Resolves to the number of event-loop ticks while `body` runs. */
 async function turnsDuring(body: () => Promise<void>): Promise<number> {

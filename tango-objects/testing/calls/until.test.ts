@@ -67,28 +67,25 @@ until('rejects when the signal aborts, the callback throws, or the log closes', 
   assert.is(await within(LATEST_MS, 'the end', closed), 'ERR_CLOSED');
 });
 
-until(
-  'many waits and appends can share a signal without a listener warning',
-  async () => {
-    const tango = await logs.open();
-    const map = await tango.map<number, number>('m');
-    const warnings: Error[] = [];
-    const warned = (warning: Error): number => warnings.push(warning);
-    process.on('warning', warned);
-    const stop = new AbortController();
-    const { signal } = stop;
-    const payload = Buffer.from('x');
-    await Promise.all(Array.from({ length: 20 }, () => tango.log.append(payload, { signal })));
-    const waits = Array.from({ length: 20 }, (_, i) =>
-      codeOf(() => tango.until(() => map.get(i), { signal })),
-    );
-    await new Promise((resolve) => setTimeout(resolve, 1));
-    stop.abort();
-    assert.equal(new Set(await Promise.all(waits)), new Set(['ERR_ABORTED']));
-    process.off('warning', warned);
-    assert.equal(warnings, []);
-  },
-);
+until('many waits and appends can share a signal without a listener warning', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<number, number>('m');
+  const warnings: Error[] = [];
+  const warned = (warning: Error): number => warnings.push(warning);
+  process.on('warning', warned);
+  const stop = new AbortController();
+  const { signal } = stop;
+  const payload = Buffer.from('x');
+  await Promise.all(Array.from({ length: 20 }, () => tango.log.append(payload, { signal })));
+  const waits = Array.from({ length: 20 }, (_, i) =>
+    codeOf(() => tango.until(() => map.get(i), { signal })),
+  );
+  await new Promise((resolve) => setTimeout(resolve, 1));
+  stop.abort();
+  assert.equal(new Set(await Promise.all(waits)), new Set(['ERR_ABORTED']));
+  process.off('warning', warned);
+  assert.equal(warnings, []);
+});
 
 until('yields to the event loop even if the log changes constantly', async () => {
   const tango = await logs.open({ link: 'direct' });

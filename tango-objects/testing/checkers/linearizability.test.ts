@@ -169,37 +169,40 @@ linearizability('distinguishes keys that have the same string form', () => {
   refuses(mapModel(), ...lines, [{ type: 'get', key: '1' }, 'number', 4, 5]);
 });
 
-linearizability('explains a violation with the longest valid order and the operations that cannot follow it', () => {
-  const violation = refuses(
-    registerModel(0),
-    [set(1), undefined, 0, 10],
-    [set(2), undefined, 20, 30],
-    [get, 1, 40, 50],
-    [get, 3, 41, 60],
-    [get, 1, 70, 80],
-  );
-  assert.equal(
-    violation.prefix.map((operation) => operation.client),
-    [0, 1],
-  );
-  assert.equal(
-    violation.misfits.map(({ operation, expected }) => [operation.client, expected]),
-    [
-      [2, 2],
-      [3, 2],
-    ],
-  );
-  assert.is(
-    violation.explanation,
-    `not linearizable: no order of the operations gives what they gave.
+linearizability(
+  'explains a violation with the longest valid order and the operations that cannot follow it',
+  () => {
+    const violation = refuses(
+      registerModel(0),
+      [set(1), undefined, 0, 10],
+      [set(2), undefined, 20, 30],
+      [get, 1, 40, 50],
+      [get, 3, 41, 60],
+      [get, 1, 70, 80],
+    );
+    assert.equal(
+      violation.prefix.map((operation) => operation.client),
+      [0, 1],
+    );
+    assert.equal(
+      violation.misfits.map(({ operation, expected }) => [operation.client, expected]),
+      [
+        [2, 2],
+        [3, 2],
+      ],
+    );
+    assert.is(
+      violation.explanation,
+      `not linearizable: no order of the operations gives what they gave.
 The longest that does has 2 of the 5 that returned:
   0: set(1) gave undefined, from 0 to 10
   1: set(2) gave undefined, from 20 to 30
 There the state is 2, and one of these had to be next; none can:
   2: get() gave 1, from 40 to 50; it would give 2 here
   3: get() gave 3, from 41 to 60; it would give 2 here`,
-  );
-});
+    );
+  },
+);
 
 linearizability('reports the longest valid order rather than the first dead end', () => {
   const violation = refuses(
@@ -247,18 +250,15 @@ linearizability('returns unknown and names the partition that exceeded its budge
   assert.is(check([...hard, wrong], 20).verdict, 'violation');
 });
 
-linearizability(
-  'prunes equivalent orders of many concurrent operations',
-  () => {
-    const sets = IS_LONG ? 18 : 15;
-    const lines: Line<ReturnType<typeof set> | typeof get>[] = [];
-    for (let i = 0; i < sets; i++) lines.push([set(1), undefined, 0, 100]);
-    const history = historyOf([...lines, [get, 2, 101, 102]]);
-    // These operations have 2^sets subsets, but sets! orders.
-    const result = checkLinearizability(registerModel(0), history, { stepsMax: sets * 2 ** sets });
-    assert.is(result.verdict, 'violation');
-  },
-);
+linearizability('prunes equivalent orders of many concurrent operations', () => {
+  const sets = IS_LONG ? 18 : 15;
+  const lines: Line<ReturnType<typeof set> | typeof get>[] = [];
+  for (let i = 0; i < sets; i++) lines.push([set(1), undefined, 0, 100]);
+  const history = historyOf([...lines, [get, 2, 101, 102]]);
+  // These operations have 2^sets subsets, but sets! orders.
+  const result = checkLinearizability(registerModel(0), history, { stepsMax: sets * 2 ** sets });
+  assert.is(result.verdict, 'violation');
+});
 
 linearizability('accepts timestamps from process.hrtime.bigint()', () => {
   const start = 2n ** 60n;

@@ -119,14 +119,17 @@ function chosenFor(link: LinkKind, shapes: readonly Shape[]): readonly Shape[] {
 
 for (const link of LINKS) {
   for (const { keys, bytes, ...options } of chosenFor(link, BEARABLE)) {
-    bounded(`${named({ keys, bytes, ...options })} can be overwritten indefinitely, ${link}`, async () => {
-      const tango = await logs.open({ ...options, link });
-      const map: Values = await tango.map('m');
-      const count = Math.ceil((1.3 * options.logBytes) / bytes);
-      assert.is(await refused(map, count, keys, bytes), 0);
-      assert.is(map.size, Math.min(keys, count));
-      await goesOn(tango, map);
-    });
+    bounded(
+      `${named({ keys, bytes, ...options })} can be overwritten indefinitely, ${link}`,
+      async () => {
+        const tango = await logs.open({ ...options, link });
+        const map: Values = await tango.map('m');
+        const count = Math.ceil((1.3 * options.logBytes) / bytes);
+        assert.is(await refused(map, count, keys, bytes), 0);
+        assert.is(map.size, Math.min(keys, count));
+        await goesOn(tango, map);
+      },
+    );
   }
   for (const { keys, bytes, ...options } of chosenFor(link, TOO_MUCH)) {
     bounded(`${named({ keys, bytes, ...options })} are rejected, ${link}`, async () => {
@@ -253,33 +256,36 @@ bounded('warns once before rejecting any change', async () => {
   }
 });
 
-inLongRun(bounded)('a log that is too full for a checkpoint frees space automatically', async () => {
-  const full = async (tango: Tango): Promise<Values> => {
-    const map: Values = await tango.map('m');
-    assert.is(await refused(map, 400, 400, 1000), 0);
-    while ((await codeOf(() => tango.log.append(new Uint8Array(4096)))) === 'none');
-    return map;
-  };
-  const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: LINKS.at(-1) });
-  const map = await full(tango);
-  assert.is(await refused(map, 100, 400, 1000), 0);
-  await goesOn(tango, map);
-  // An earlier version may have left a store in this state.
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
-  try {
-    const kept = { directory, durability: 'later' } as const;
-    const before = await logs.openWithThreads({ ...kept, logBytes: MIB, entryBytesMax: 4096 });
-    await full(before);
-    await before.close();
-    const after = await logs.openWithThreads(kept);
-    const same: Values = await after.map('m');
-    assert.is(await refused(same, 100, 400, 1000), 0);
-    assert.is(same.size, 400);
-    await after.close();
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-});
+inLongRun(bounded)(
+  'a log that is too full for a checkpoint frees space automatically',
+  async () => {
+    const full = async (tango: Tango): Promise<Values> => {
+      const map: Values = await tango.map('m');
+      assert.is(await refused(map, 400, 400, 1000), 0);
+      while ((await codeOf(() => tango.log.append(new Uint8Array(4096)))) === 'none');
+      return map;
+    };
+    const tango = await logs.open({ logBytes: MIB, entryBytesMax: 4096, link: LINKS.at(-1) });
+    const map = await full(tango);
+    assert.is(await refused(map, 100, 400, 1000), 0);
+    await goesOn(tango, map);
+    // An earlier version may have left a store in this state.
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
+    try {
+      const kept = { directory, durability: 'later' } as const;
+      const before = await logs.openWithThreads({ ...kept, logBytes: MIB, entryBytesMax: 4096 });
+      await full(before);
+      await before.close();
+      const after = await logs.openWithThreads(kept);
+      const same: Values = await after.map('m');
+      assert.is(await refused(same, 100, 400, 1000), 0);
+      assert.is(same.size, 400);
+      await after.close();
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
 
 bounded('repeated explicit checkpoints always find space', async () => {
   for (const link of LINKS) {
@@ -293,18 +299,21 @@ bounded('repeated explicit checkpoints always find space', async () => {
   }
 });
 
-bounded('without compaction, an oversized change is rejected before any part is written', async () => {
-  const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
-  const map: Values = await tango.map('m');
-  const tail = tango.log.tailSync();
-  try {
-    await map.set(0, new Uint8Array(1.5e6));
-    assert.unreachable();
-  } catch (error) {
-    checkFull(error);
-  }
-  assert.is(tango.log.tailSync(), tail);
-});
+bounded(
+  'without compaction, an oversized change is rejected before any part is written',
+  async () => {
+    const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
+    const map: Values = await tango.map('m');
+    const tail = tango.log.tailSync();
+    try {
+      await map.set(0, new Uint8Array(1.5e6));
+      assert.unreachable();
+    } catch (error) {
+      checkFull(error);
+    }
+    assert.is(tango.log.tailSync(), tail);
+  },
+);
 
 /** An object whose state is much larger than its changes. */
 class Swelling extends TangoObject<number> {
@@ -398,34 +407,31 @@ inLongRun(bounded)(
   },
 );
 
-inLongRun(bounded)(
-  'attempts no checkpoint while a snapshot prevents trimming',
-  async () => {
-    const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
-    const other = await logs.attach(one);
-    const [map, counter] = [await one.map<number, string>('m'), await other.counter('c')];
-    const { tryWrite } = Checkpointer.prototype;
-    let tries = 0;
-    Checkpointer.prototype.tryWrite = function (...args) {
-      tries++;
-      return tryWrite.apply(this, args);
-    };
-    const freePart = (): number => {
-      const { chunks, freeChunks } = one.stats().log.units[0];
-      return freeChunks / chunks;
-    };
-    try {
-      other.transactSync(() => {
-        assert.is(counter.value, 0);
-        for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
-      });
-    } finally {
-      Checkpointer.prototype.tryWrite = tryWrite;
-    }
-    assert.is(tries, 0);
-    for (let i = 0; i < 1000; i++) await map.set(i % 10, 'x'.repeat(200));
-    await until('a checkpoint', () => one.stats().all.checkpoints > 0);
-  },
-);
+inLongRun(bounded)('attempts no checkpoint while a snapshot prevents trimming', async () => {
+  const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
+  const other = await logs.attach(one);
+  const [map, counter] = [await one.map<number, string>('m'), await other.counter('c')];
+  const { tryWrite } = Checkpointer.prototype;
+  let tries = 0;
+  Checkpointer.prototype.tryWrite = function (...args) {
+    tries++;
+    return tryWrite.apply(this, args);
+  };
+  const freePart = (): number => {
+    const { chunks, freeChunks } = one.stats().log.units[0];
+    return freeChunks / chunks;
+  };
+  try {
+    other.transactSync(() => {
+      assert.is(counter.value, 0);
+      for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
+    });
+  } finally {
+    Checkpointer.prototype.tryWrite = tryWrite;
+  }
+  assert.is(tries, 0);
+  for (let i = 0; i < 1000; i++) await map.set(i % 10, 'x'.repeat(200));
+  await until('a checkpoint', () => one.stats().all.checkpoints > 0);
+});
 
 bounded.run();

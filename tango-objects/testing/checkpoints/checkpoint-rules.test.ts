@@ -109,22 +109,25 @@ rules('a checkpoint includes an object that is created just before the mark', as
   assert.is((await other.counter('young')).value, 4);
 });
 
-rules('a commit after a checkpoint with a snapshot from below its limit aborts in every thread', async () => {
-  const all = await world();
-  const { tango, keeper, writer, eager } = all;
-  eager();
-  const before = tango.log.tailSync();
-  writer.write(updateOf(A, 1, 'x'));
-  const covered = await keeper.checkpoint();
-  writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
-  writer.write(commitOf(covered, readOf(A, 'y'), updateOf(B, 10)));
-  // A commit on an object that not every thread hosts, and a commit that depends on it.
-  writer.write(commitOf(before, readOf(A, 'y'), updateOf(A, 1, 'z')));
-  writer.write(commitOf(covered, readOf(A, 'z'), updateOf(B, 100)));
-  await agreeOn(110, all);
-  assert.is(await inFeed(tango, before), 110);
-  assert.is(await inFeed(tango, covered), 110);
-});
+rules(
+  'a commit after a checkpoint with a snapshot from below its limit aborts in every thread',
+  async () => {
+    const all = await world();
+    const { tango, keeper, writer, eager } = all;
+    eager();
+    const before = tango.log.tailSync();
+    writer.write(updateOf(A, 1, 'x'));
+    const covered = await keeper.checkpoint();
+    writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
+    writer.write(commitOf(covered, readOf(A, 'y'), updateOf(B, 10)));
+    // A commit on an object that not every thread hosts, and a commit that depends on it.
+    writer.write(commitOf(before, readOf(A, 'y'), updateOf(A, 1, 'z')));
+    writer.write(commitOf(covered, readOf(A, 'z'), updateOf(B, 100)));
+    await agreeOn(110, all);
+    assert.is(await inFeed(tango, before), 110);
+    assert.is(await inFeed(tango, covered), 110);
+  },
+);
 
 rules('a transaction that commits right after the mark does not prevent a trim', async () => {
   const all = await world();
@@ -155,30 +158,33 @@ rules('a large record with parts below the limit has no effect', async () => {
   await agreeOn(0, all);
 });
 
-rules('a commit that precedes the record of a checkpoint is judged without it, even after the mark', async () => {
-  const all = await world();
-  const { tango, keeper, writer, eager } = all;
-  const before = tango.log.tailSync();
-  writer.write(updateOf(A, 1, 'x'));
-  keeper.aroundMark({
-    after: () => {
-      writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
-      writer.write(commitOf(before, readOf(A, 'x'), updateOf(B, 10)));
-      eager();
-    },
-  });
-  const covered = await keeper.checkpoint();
-  await agreeOn(1, all);
-  assert.is(await inFeed(tango, before), 1);
-  // The snapshot was not announced. The entries that the commit depends on remain until the next checkpoint
-  // covers it.
-  await keeper.forget(covered);
-  assert.not(isTrimmed(tango, before));
-  await agreeOn(1, all);
-  await keeper.forget(await keeper.checkpoint());
-  assert.ok(isTrimmed(tango, before));
-  await agreeOn(1, all);
-});
+rules(
+  'a commit that precedes the record of a checkpoint is judged without it, even after the mark',
+  async () => {
+    const all = await world();
+    const { tango, keeper, writer, eager } = all;
+    const before = tango.log.tailSync();
+    writer.write(updateOf(A, 1, 'x'));
+    keeper.aroundMark({
+      after: () => {
+        writer.write(commitOf(before, readOf(A, 'y'), updateOf(B, 1)));
+        writer.write(commitOf(before, readOf(A, 'x'), updateOf(B, 10)));
+        eager();
+      },
+    });
+    const covered = await keeper.checkpoint();
+    await agreeOn(1, all);
+    assert.is(await inFeed(tango, before), 1);
+    // The snapshot was not announced. The entries that the commit depends on remain until the next checkpoint
+    // covers it.
+    await keeper.forget(covered);
+    assert.not(isTrimmed(tango, before));
+    await agreeOn(1, all);
+    await keeper.forget(await keeper.checkpoint());
+    assert.ok(isTrimmed(tango, before));
+    await agreeOn(1, all);
+  },
+);
 
 rules('a large record between a mark and its record keeps its parts', async () => {
   const all = await world();
@@ -479,25 +485,28 @@ rules('a partly played view is reset before it restores a complete recorded hist
   assert.is(lagging.text, 'a b c');
 });
 
-rules('a view finds a checkpoint wherever the next checkpoint and its trim overtake it', async () => {
-  const { tango, keeper, writer } = await world();
-  const counter = await keeper.counter('a');
-  let [sum, limitBefore, loadsLeft] = [0, 0, 0];
-  const compact = (): void => {
-    writer.write(updateOf(A, 1));
-    const covered = tango.log.tailSync();
-    writer.writeCheckpoint({ covered, limit: covered, limitBefore, aborted: [] }, [[A, ++sum]]);
-    writer.trim(covered);
-    limitBefore = covered;
-  };
-  keeper.beforeTrimMark(() => --loadsLeft === 0 && compact());
-  for (let loads = 1; loadsLeft <= 0; loads++) {
-    compact();
-    loadsLeft = loads;
-    const least = sum;
-    assert.ok(counter.value >= least, `overtaken before load ${loads}`);
-  }
-  loadsLeft = 0;
-});
+rules(
+  'a view finds a checkpoint wherever the next checkpoint and its trim overtake it',
+  async () => {
+    const { tango, keeper, writer } = await world();
+    const counter = await keeper.counter('a');
+    let [sum, limitBefore, loadsLeft] = [0, 0, 0];
+    const compact = (): void => {
+      writer.write(updateOf(A, 1));
+      const covered = tango.log.tailSync();
+      writer.writeCheckpoint({ covered, limit: covered, limitBefore, aborted: [] }, [[A, ++sum]]);
+      writer.trim(covered);
+      limitBefore = covered;
+    };
+    keeper.beforeTrimMark(() => --loadsLeft === 0 && compact());
+    for (let loads = 1; loadsLeft <= 0; loads++) {
+      compact();
+      loadsLeft = loads;
+      const least = sum;
+      assert.ok(counter.value >= least, `overtaken before load ${loads}`);
+    }
+    loadsLeft = 0;
+  },
+);
 
 rules.run();

@@ -102,24 +102,27 @@ checkpoints('trims nothing without a checkpoint, and nothing above the checkpoin
   assert.is(tango.log.readSync(covered).kind, 'data');
 });
 
-checkpoints('a transaction is decided correctly during a concurrent checkpoint and trim', async () => {
-  const tango = await logs.open();
-  const map = await tango.map<string, number>('m');
-  const other = await logs.attach(tango);
-  const same = await other.map<string, number>('m');
-  map.setSync('x', 1);
-  same.get('x');
-  let runs = 0;
-  const begun = other.transact(() => {
-    const x = same.get('x') as number;
-    // Change the key between the snapshot and the commit. A checkpoint then covers both.
-    if (++runs === 1) map.setSync('x', x + 10);
-    same.setSync('x', x + 1);
-  });
-  await Promise.all([begun, tango.checkpoint().then((covered) => tango.forget(covered))]);
-  assert.is(runs, 2, 'the first attempt was in conflict');
-  assert.is(map.get('x'), 12);
-});
+checkpoints(
+  'a transaction is decided correctly during a concurrent checkpoint and trim',
+  async () => {
+    const tango = await logs.open();
+    const map = await tango.map<string, number>('m');
+    const other = await logs.attach(tango);
+    const same = await other.map<string, number>('m');
+    map.setSync('x', 1);
+    same.get('x');
+    let runs = 0;
+    const begun = other.transact(() => {
+      const x = same.get('x') as number;
+      // Change the key between the snapshot and the commit. A checkpoint then covers both.
+      if (++runs === 1) map.setSync('x', x + 10);
+      same.setSync('x', x + 1);
+    });
+    await Promise.all([begun, tango.checkpoint().then((covered) => tango.forget(covered))]);
+    assert.is(runs, 2, 'the first attempt was in conflict');
+    assert.is(map.get('x'), 12);
+  },
+);
 
 class Journal extends TangoObject<string> {
   #lines: string[] = [];
@@ -146,28 +149,25 @@ class Journal extends TangoObject<string> {
   }
 }
 
-checkpoints(
-  'a checkpoint preserves objects whose class is not known to its writer',
-  async () => {
-    const tango = await logs.open();
-    const other = await logs.attach(tango);
-    const journal = await other.object(Journal, 'j');
-    await journal.write1('a');
-    await journal.write1('b');
-    await compact(tango);
-    await journal.write1('c');
-    // The second checkpoint carries the copied changes forward and adds the newer changes.
-    await compact(tango);
-    await journal.write1('d');
-    const third = await logs.attach(tango);
-    const again = await third.object(Journal, 'j');
-    assert.equal(again.lines, journal.lines);
-    assert.is(again.lines.length, 4);
-    await compact(other);
-    const fourth = await logs.attach(tango);
-    assert.equal((await fourth.object(Journal, 'j')).lines, journal.lines);
-  },
-);
+checkpoints('a checkpoint preserves objects whose class is not known to its writer', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const journal = await other.object(Journal, 'j');
+  await journal.write1('a');
+  await journal.write1('b');
+  await compact(tango);
+  await journal.write1('c');
+  // The second checkpoint carries the copied changes forward and adds the newer changes.
+  await compact(tango);
+  await journal.write1('d');
+  const third = await logs.attach(tango);
+  const again = await third.object(Journal, 'j');
+  assert.equal(again.lines, journal.lines);
+  assert.is(again.lines.length, 4);
+  await compact(other);
+  const fourth = await logs.attach(tango);
+  assert.equal((await fourth.object(Journal, 'j')).lines, journal.lines);
+});
 
 class Silent extends Journal {
   protected override checkpoint(): unknown {
@@ -291,61 +291,58 @@ function rotate(map: TangoMap<number, string>, key: number): void {
   map.setSync(key, `${map.get(key)}`.slice(-50) + 'w'.repeat(200));
 }
 
-inLongRun(checkpoints)('a store with bounded state runs indefinitely in a bounded log', async () => {
-  const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
-  const other = await logs.attach(tango);
-  const map = await tango.map<number, string>('m');
-  const same = await other.map<number, string>('m');
-  const value = 'v'.repeat(200);
-  // Write a few times the log's capacity, or ten times in a long run.
-  for (let i = 0; i < (IS_LONG ? 12_000 : 5000); i++) {
-    if (i % 3 === 0) void map.set(i % 50, value + i);
-    else if (i % 3 === 1) await other.transact(() => rotate(same, i % 50));
-    else await map.set(i % 50, value + i);
-  }
-  assert.is(map.size, 50);
-  assert.equal([...same], [...map]);
-  assert.ok(tango.stats().all.checkpoints > 3, 'checkpoints were taken');
-  const third = await logs.attach(tango);
-  assert.equal([...(await third.map('m'))], [...map]);
-});
-
-checkpoints(
-  'a log that is full of state rejects changes with ERR_LOG_FULL',
+inLongRun(checkpoints)(
+  'a store with bounded state runs indefinitely in a bounded log',
   async () => {
     const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
+    const other = await logs.attach(tango);
     const map = await tango.map<number, string>('m');
-    const fill = async (): Promise<void> => {
-      for (let i = 0; ; i++) await map.set(i, 'x'.repeat(2000));
-    };
-    assert.is(await codeOf(fill), 'ERR_LOG_FULL');
-    const held = map.size;
-    assert.ok(held > 20, `${held} values`);
+    const same = await other.map<number, string>('m');
+    const value = 'v'.repeat(200);
+    // Write a few times the log's capacity, or ten times in a long run.
+    for (let i = 0; i < (IS_LONG ? 12_000 : 5000); i++) {
+      if (i % 3 === 0) void map.set(i % 50, value + i);
+      else if (i % 3 === 1) await other.transact(() => rotate(same, i % 50));
+      else await map.set(i % 50, value + i);
+    }
+    assert.is(map.size, 50);
+    assert.equal([...same], [...map]);
+    assert.ok(tango.stats().all.checkpoints > 3, 'checkpoints were taken');
+    const third = await logs.attach(tango);
+    assert.equal([...(await third.map('m'))], [...map]);
   },
 );
+
+checkpoints('a log that is full of state rejects changes with ERR_LOG_FULL', async () => {
+  const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
+  const map = await tango.map<number, string>('m');
+  const fill = async (): Promise<void> => {
+    for (let i = 0; ; i++) await map.set(i, 'x'.repeat(2000));
+  };
+  assert.is(await codeOf(fill), 'ERR_LOG_FULL');
+  const held = map.size;
+  assert.ok(held > 20, `${held} values`);
+});
 
 async function late(map: TangoMap<string, number>): Promise<void> {
   await Promise.resolve();
   map.setSync('late', 1);
 }
 
-checkpoints(
-  'objects created during a checkpoint are either in it or after it',
-  async () => {
-    const tango = await logs.open();
-    const other = await logs.attach(tango);
-    const map = await tango.map<string, number>('m');
-    for (let round = 0; round < 10; round++) {
-      const making = other.map<string, number>(`made ${round}`).then((made) => late(made));
-      await Promise.all([tango.checkpoint().then((covered) => tango.forget(covered)), making]);
-      map.setSync('rounds', round + 1);
-    }
-    const third = await logs.attach(tango);
-    for (let round = 0; round < 10; round++) {
-      assert.is((await third.map<string, number>(`made ${round}`)).get('late'), 1);
-    }
-    assert.is((await third.map('m')).get('rounds'), 10);
-  },
-);
+checkpoints('objects created during a checkpoint are either in it or after it', async () => {
+  const tango = await logs.open();
+  const other = await logs.attach(tango);
+  const map = await tango.map<string, number>('m');
+  for (let round = 0; round < 10; round++) {
+    const making = other.map<string, number>(`made ${round}`).then((made) => late(made));
+    await Promise.all([tango.checkpoint().then((covered) => tango.forget(covered)), making]);
+    map.setSync('rounds', round + 1);
+  }
+  const third = await logs.attach(tango);
+  for (let round = 0; round < 10; round++) {
+    assert.is((await third.map<string, number>(`made ${round}`)).get('late'), 1);
+  }
+  assert.is((await third.map('m')).get('rounds'), 10);
+});
 
 checkpoints.run();

@@ -124,7 +124,7 @@ following('an idle thread does not fall far behind', async () => {
   };
   const follower = new Follower(client, views);
   follower.begin();
-  await until('the views follow', () => position > 0);
+  await until('the views catch up', () => position > 0);
   follower.end();
 });
 
@@ -152,26 +152,29 @@ inLongRun(following)(
   },
 );
 
-following('only one thread offers the state of an object that several threads have changed', async () => {
-  const one = await logs.open();
-  const others = await Promise.all([1, 2, 3].map(() => logs.attach(one)));
-  const maps = await Promise.all(others.map((other) => other.map('m')));
-  for (const map of maps) map.setSync('x', 0);
-  for (let i = 0; i < MANY; i++) maps[0].setSync('x', i);
-  await others[0].checkpoint();
-  // The other two threads jump to the checkpoint and skip the first thread's writes.
-  for (const other of others) await other.sync();
-  const given = await statesGiven(async () => {
-    let isOver = false;
-    const checkpoint = one.checkpoint().then(() => {
-      isOver = true;
+following(
+  'only one thread offers the state of an object that several threads have changed',
+  async () => {
+    const one = await logs.open();
+    const others = await Promise.all([1, 2, 3].map(() => logs.attach(one)));
+    const maps = await Promise.all(others.map((other) => other.map('m')));
+    for (const map of maps) map.setSync('x', 0);
+    for (let i = 0; i < MANY; i++) maps[0].setSync('x', i);
+    await others[0].checkpoint();
+    // The other two threads jump to the checkpoint and skip the first thread's writes.
+    for (const other of others) await other.sync();
+    const given = await statesGiven(async () => {
+      let isOver = false;
+      const checkpoint = one.checkpoint().then(() => {
+        isOver = true;
+      });
+      while (!isOver) for (const other of others) await other.sync();
+      await checkpoint;
     });
-    while (!isOver) for (const other of others) await other.sync();
-    await checkpoint;
-  });
-  // On a busy machine, no thread may offer a state in time.
-  assert.ok(given <= 1, `states given: ${given}`);
-});
+    // On a busy machine, no thread may offer a state in time.
+    assert.ok(given <= 1, `states given: ${given}`);
+  },
+);
 
 following('a closed client does not write a requested checkpoint', async () => {
   const [one, other] = await two();
@@ -261,28 +264,25 @@ for (const where of ['in memory', 'on disk']) {
   );
 }
 
-inLongRun(following)(
-  'a thread stops polling after the owner closes the log',
-  async () => {
-    const [one, other] = await two();
-    await other.map('m');
-    await one.close();
+inLongRun(following)('a thread stops polling after the owner closes the log', async () => {
+  const [one, other] = await two();
+  await other.map('m');
+  await one.close();
+  await sometime();
+  assert.is(await codeOf(() => other.sync()), 'ERR_CLOSED');
+  let looks = 0;
+  const { tail } = SequencerMemory.prototype;
+  SequencerMemory.prototype.tail = function () {
+    looks++;
+    return tail.call(this);
+  };
+  try {
     await sometime();
-    assert.is(await codeOf(() => other.sync()), 'ERR_CLOSED');
-    let looks = 0;
-    const { tail } = SequencerMemory.prototype;
-    SequencerMemory.prototype.tail = function () {
-      looks++;
-      return tail.call(this);
-    };
-    try {
-      await sometime();
-    } finally {
-      SequencerMemory.prototype.tail = tail;
-    }
-    assert.is(looks, 0);
-  },
-);
+  } finally {
+    SequencerMemory.prototype.tail = tail;
+  }
+  assert.is(looks, 0);
+});
 
 following('a view that fails to catch up is not retried in a tight loop', async () => {
   let tries = 0;
@@ -293,7 +293,7 @@ following('a view that fails to catch up is not retried in a tight loop', async 
   const client = { tail: () => 1_000_000 };
   const follower = new Follower(client, { position: 0, isOpening: false, sync, tend: () => {} });
   follower.begin();
-  await until('the first try', () => tries > 0);
+  await until('the first attempt', () => tries > 0);
   await sometime();
   follower.end();
   assert.ok(tries < 5, `tries: ${tries}`);

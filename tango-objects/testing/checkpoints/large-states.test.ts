@@ -207,72 +207,66 @@ async function turnsUntil(done: Promise<unknown>): Promise<number> {
 }
 
 for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
-  large(
-    `${name}: a checkpoint is consistent despite changes while it is written`,
-    async () => {
-      const tango = await logs.open();
-      await fill(kind, tango);
-      let isWritten = false;
-      const written = tango.checkpoint().finally(() => {
-        isWritten = true;
-      });
-      let changes = 0;
-      const changed = (async () => {
-        while (!isWritten || changes < 60) {
-          await kind.change(tango, changes++);
-          await new Promise((resolve) => setImmediate(resolve));
-        }
-      })();
-      const turnsWritten = await turnsUntil(written);
-      await changed;
-      assert.ok(turnsWritten >= TURNS_MIN, `the loop turns meanwhile: ${turnsWritten}`);
-      const expected = await kind.elements(tango);
-      const late = await logs.attach(tango);
-      const opened = kind.elements(late);
-      const turnsOpened = await turnsUntil(opened);
-      assert.ok(turnsOpened >= TURNS_MIN, `and while it is restored: ${turnsOpened}`);
-      assert.equal(await opened, expected);
-      // The writer's view is intact, and so is the next checkpoint.
-      await kind.change(tango, 7);
-      await tango.checkpoint();
-      const later = await logs.attach(tango);
-      assert.equal(await kind.elements(later), await kind.elements(tango));
-      await tango.forget(await tango.checkpoint());
-      await kind.change(late, 8);
-      assert.equal(await kind.elements(late), await kind.elements(tango));
-    },
-  );
+  large(`${name}: a checkpoint is consistent despite changes while it is written`, async () => {
+    const tango = await logs.open();
+    await fill(kind, tango);
+    let isWritten = false;
+    const written = tango.checkpoint().finally(() => {
+      isWritten = true;
+    });
+    let changes = 0;
+    const changed = (async () => {
+      while (!isWritten || changes < 60) {
+        await kind.change(tango, changes++);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    })();
+    const turnsWritten = await turnsUntil(written);
+    await changed;
+    assert.ok(turnsWritten >= TURNS_MIN, `the loop turns meanwhile: ${turnsWritten}`);
+    const expected = await kind.elements(tango);
+    const late = await logs.attach(tango);
+    const opened = kind.elements(late);
+    const turnsOpened = await turnsUntil(opened);
+    assert.ok(turnsOpened >= TURNS_MIN, `and while it is restored: ${turnsOpened}`);
+    assert.equal(await opened, expected);
+    // The writer's view is intact, and so is the next checkpoint.
+    await kind.change(tango, 7);
+    await tango.checkpoint();
+    const later = await logs.attach(tango);
+    assert.equal(await kind.elements(later), await kind.elements(tango));
+    await tango.forget(await tango.checkpoint());
+    await kind.change(late, 8);
+    assert.equal(await kind.elements(late), await kind.elements(tango));
+  });
 }
 
-inLongRun(large)(
-  'a view catches up incrementally, and a read can interrupt it',
-  async () => {
-    const tango = await logs.open();
-    await fill(KINDS.map, tango);
-    const late = await logs.attach(tango);
-    const opened = KINDS.map.elements(late);
-    const turns = await turnsUntil(opened);
-    assert.ok(turns >= TURNS_MIN, `the loop turns meanwhile: ${turns}`);
-    assert.equal(await opened, await KINDS.map.elements(tango));
-    const map = await tango.map<string, number>('map', { indexes: { mod } });
-    const same = await late.map<string, number>('map', { indexes: { mod } });
-    const setMany = async (): Promise<void> => {
-      for (let i = 0; i < ELEMENTS; i++) void map.set('last', i);
-      await tango.sync();
-    };
-    await setMany();
-    // A few large entries.
-    const turnsToTail = await turnsUntil(late.sync());
-    assert.ok(turnsToTail >= TURNS_MIN, `nor does it stand still for those: ${turnsToTail}`);
-    await setMany();
-    const synced = late.sync();
-    await new Promise((resolve) => setImmediate(resolve));
-    // Read in the middle of the catch-up, which pauses only between entries.
-    map.setSync('last', -1);
-    assert.is(same.get('last'), -1);
-    await synced;
-  },
-);
+inLongRun(large)('a view catches up incrementally, and a read can interrupt it', async () => {
+  const tango = await logs.open();
+  await fill(KINDS.map, tango);
+  const late = await logs.attach(tango);
+  const opened = KINDS.map.elements(late);
+  const turns = await turnsUntil(opened);
+  assert.ok(turns >= TURNS_MIN, `the loop turns meanwhile: ${turns}`);
+  assert.equal(await opened, await KINDS.map.elements(tango));
+  const map = await tango.map<string, number>('map', { indexes: { mod } });
+  const same = await late.map<string, number>('map', { indexes: { mod } });
+  const setMany = async (): Promise<void> => {
+    for (let i = 0; i < ELEMENTS; i++) void map.set('last', i);
+    await tango.sync();
+  };
+  await setMany();
+  // A few large entries.
+  const turnsToTail = await turnsUntil(late.sync());
+  assert.ok(turnsToTail >= TURNS_MIN, `nor does it stand still for those: ${turnsToTail}`);
+  await setMany();
+  const synced = late.sync();
+  await new Promise((resolve) => setImmediate(resolve));
+  // Read in the middle of the catch-up, which pauses only between entries.
+  map.setSync('last', -1);
+  assert.is(same.get('last'), -1);
+  await synced;
+});
 
 /** An object whose `checkpoint()` returns its live, mutable state. */
 class Journal extends TangoObject<string> {

@@ -70,36 +70,39 @@ async function agreeOn(expected: Record<string, string>, { tango, map }: World):
   for (const key of Object.keys(expected)) assert.is(late.versionOf(key), map.versionOf(key));
 }
 
-rules('values set in one tick and in one transaction are each read from their own location', async () => {
-  const all = await world();
-  const { tango, map, keeper } = all;
-  const other = await tango.map<string, string>('other', { values: 'log' });
-  const counter = await tango.counter('c');
-  await Promise.all([
-    counter.add(1),
-    map.set('a', 'A'),
-    tango.transact(() => {
-      map.setSync('b', 'lost');
-      counter.addSync(1);
-      other.setSync('b', 'not here');
-      map.setSync('b', 'B');
-      map.setSync('c', 'C');
-    }),
-    map.set('d', 'D'),
-    map.setIfAbsent('e', 'E'),
-    map.setIfAbsent('a', 'not absent'),
-  ]);
-  await tango.transact(() => {
-    if (counter.value === 2) map.setSync('f', 'F');
-  });
-  const expected = { a: 'A', b: 'B', c: 'C', d: 'D', e: 'E', f: 'F' };
-  await agreeOn(expected, all);
-  const tail = tango.log.tailSync();
-  await keeper.forget(await keeper.checkpoint());
-  assert.ok(isTrimmed(tango, tail - 1));
-  await agreeOn(expected, all);
-  assert.equal([...other], [['b', 'not here']]);
-});
+rules(
+  'values set in one tick and in one transaction are each read from their own location',
+  async () => {
+    const all = await world();
+    const { tango, map, keeper } = all;
+    const other = await tango.map<string, string>('other', { values: 'log' });
+    const counter = await tango.counter('c');
+    await Promise.all([
+      counter.add(1),
+      map.set('a', 'A'),
+      tango.transact(() => {
+        map.setSync('b', 'lost');
+        counter.addSync(1);
+        other.setSync('b', 'not here');
+        map.setSync('b', 'B');
+        map.setSync('c', 'C');
+      }),
+      map.set('d', 'D'),
+      map.setIfAbsent('e', 'E'),
+      map.setIfAbsent('a', 'not absent'),
+    ]);
+    await tango.transact(() => {
+      if (counter.value === 2) map.setSync('f', 'F');
+    });
+    const expected = { a: 'A', b: 'B', c: 'C', d: 'D', e: 'E', f: 'F' };
+    await agreeOn(expected, all);
+    const tail = tango.log.tailSync();
+    await keeper.forget(await keeper.checkpoint());
+    assert.ok(isTrimmed(tango, tail - 1));
+    await agreeOn(expected, all);
+    assert.equal([...other], [['b', 'not here']]);
+  },
+);
 
 rules('a value in parts is readable, and its parts are retained', async () => {
   const all = await world();
@@ -248,7 +251,7 @@ rules('a lagging view finds values that were relocated and trimmed', async () =>
 });
 
 for (const run of ['transact', 'transactSync'] as const) {
-  rules(`a transaction restarts if a value in its snapshot is trimmed, ${run}`, async () => {
+  rules(`a transaction whose snapshot loses a value to a trim begins again, ${run}`, async () => {
     const { tango, map, keeper, writer } = await world();
     const at = writer.write(setOf('a', 'A'));
     map.setSync('b', 'B');
@@ -391,27 +394,30 @@ class Lines extends TangoObject<readonly [line: string, was?: number]> {
   }
 }
 
-rules('a thread that does not know the class trims nothing that the object may refer to', async () => {
-  const { tango, keeper } = await world();
-  const lines = await tango.object(Lines, 'l');
-  const before = tango.log.tailSync();
-  await lines.add('a');
-  await keeper.forget(await keeper.checkpoint());
-  assert.not(isTrimmed(tango, before));
-  assert.ok(isTrimmed(tango, before - 1));
-  await lines.add('b');
-  // This checkpoint contains the previous state and the changes since then.
-  await keeper.forget(await keeper.checkpoint());
-  assert.not(isTrimmed(tango, before));
-  const late = await (await logs.attach(tango)).object(Lines, 'l');
-  assert.equal([lines.text, late.text], ['a b', 'a b']);
-  // A thread that knows the class relocates the lines, and its checkpoint records their new locations.
-  const covered = await tango.checkpoint();
-  await tango.forget(covered);
-  assert.ok(isTrimmed(tango, before + 1));
-  await keeper.forget(await keeper.checkpoint());
-  const later = await (await logs.attach(tango)).object(Lines, 'l');
-  assert.equal([lines.text, late.text, later.text], ['a b', 'a b', 'a b']);
-});
+rules(
+  'a thread that does not know the class trims nothing that the object may refer to',
+  async () => {
+    const { tango, keeper } = await world();
+    const lines = await tango.object(Lines, 'l');
+    const before = tango.log.tailSync();
+    await lines.add('a');
+    await keeper.forget(await keeper.checkpoint());
+    assert.not(isTrimmed(tango, before));
+    assert.ok(isTrimmed(tango, before - 1));
+    await lines.add('b');
+    // This checkpoint contains the previous state and the changes since then.
+    await keeper.forget(await keeper.checkpoint());
+    assert.not(isTrimmed(tango, before));
+    const late = await (await logs.attach(tango)).object(Lines, 'l');
+    assert.equal([lines.text, late.text], ['a b', 'a b']);
+    // A thread that knows the class relocates the lines, and its checkpoint records their new locations.
+    const covered = await tango.checkpoint();
+    await tango.forget(covered);
+    assert.ok(isTrimmed(tango, before + 1));
+    await keeper.forget(await keeper.checkpoint());
+    const later = await (await logs.attach(tango)).object(Lines, 'l');
+    assert.equal([lines.text, late.text, later.text], ['a b', 'a b', 'a b']);
+  },
+);
 
 rules.run();

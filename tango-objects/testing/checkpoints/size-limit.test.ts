@@ -49,7 +49,7 @@ async function fill(
 
 async function nextMilliseconds(): Promise<void> {
   const due = Date.now() + 1;
-  await until('the entries are due', () => Date.now() > due);
+  await until('the entries have expired', () => Date.now() > due);
 }
 
 /** Resolves to the number of times that the data size is measured while `body` runs. */
@@ -185,29 +185,26 @@ sizeLimit('a store remembers its limit until Infinity removes it', async () => {
   }
 });
 
-inLongRun(sizeLimit)(
-  'without a limit, a log can exceed 256 MiB',
-  async () => {
-    const payload = new Uint8Array(60_000);
-    for (const options of [{}, { directory, durability: 'later' }] as const) {
-      await using tango = await logs.openWithThreads({
-        ...options,
-        replicas: 1,
-        storageUnits: 1,
-        logBytes: Infinity,
-      });
-      for (let i = 0; i < 5000; i++) tango.log.appendSync(payload.fill(i));
-      const first = tango.log.readSync(0);
-      assert.ok(first.kind === 'data' && first.payload[0] === 0);
-      const { chunks, freeChunks } = tango.stats().log.units[0];
-      assert.is(
-        chunks - freeChunks < 200,
-        'directory' in options,
-        'on disk, memory holds only a window',
-      );
-    }
-  },
-);
+inLongRun(sizeLimit)('without a limit, a log can exceed 256 MiB', async () => {
+  const payload = new Uint8Array(60_000);
+  for (const options of [{}, { directory, durability: 'later' }] as const) {
+    await using tango = await logs.openWithThreads({
+      ...options,
+      replicas: 1,
+      storageUnits: 1,
+      logBytes: Infinity,
+    });
+    for (let i = 0; i < 5000; i++) tango.log.appendSync(payload.fill(i));
+    const first = tango.log.readSync(0);
+    assert.ok(first.kind === 'data' && first.payload[0] === 0);
+    const { chunks, freeChunks } = tango.stats().log.units[0];
+    assert.is(
+      chunks - freeChunks < 200,
+      'directory' in options,
+      'on disk, memory holds only a window',
+    );
+  }
+});
 
 sizeLimit('credits each shift in a batch with the size of its own element', async () => {
   const tango = await logs.open(SMALL);

@@ -112,11 +112,11 @@ test('loses nothing when the gateway is killed and replaced', async () => {
   })();
   for (let i = 0; i < 3; i++) {
     const before = told;
-    await until('changes go through', () => told > before + 5);
+    await until('changes succeed', () => told > before + 5);
     await one.kill('gateway');
   }
   const before = told;
-  await until('changes go through', () => told > before + 5);
+  await until('changes succeed', () => told > before + 5);
   isOver = true;
   await writing;
   const same = await other.map<number, number>('m');
@@ -133,7 +133,7 @@ inLongRun(test)(
     await etcd.save();
     await map.set('a', 'lost');
     await etcd.restore(() => one.kill('gateway'));
-    await until('its log has ended', async () => {
+    await until('the log has stopped', async () => {
       const code = await codeOf(() => map.set('a', 'later'));
       assert.ok(['ERR_CLUSTER', 'ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(code), code);
       return code === 'ERR_CLUSTER';
@@ -158,14 +158,14 @@ inLongRun(test)(
     const writers = Array.from({ length: 32 }, (_, writer) => write(writer));
     const goesOn = (): Promise<void> => {
       const before = acknowledged.length;
-      return until('entries go through', () => acknowledged.length > before + 100);
+      return until('appends succeed', () => acknowledged.length > before + 100);
     };
     for (let i = 0; i < 3; i++) {
       await goesOn();
       // Requests now wait for the next gateway, and their memory is reused before that gateway starts.
       const stalled = one.stall('gateway', 60_000);
       let [seen, looks] = [0, 0];
-      await until('nothing goes through', () => {
+      await until('appends have stopped', () => {
         looks = seen === acknowledged.length ? looks + 1 : 0;
         seen = acknowledged.length;
         return looks > 50;
@@ -214,7 +214,7 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
   } finally {
     member.resume();
   }
-  await until('everything goes on', async () => (await codeOf(append)) === 'none');
+  await until('appends succeed again', async () => (await codeOf(append)) === 'none');
 });
 
 inLongRun(test)('rejects changes but serves reads after the log is deleted from etcd', async () => {
@@ -223,7 +223,10 @@ inLongRun(test)('rejects changes but serves reads after the log is deleted from 
   const map = await one.map('m');
   await map.set('x', 1);
   await admin.deleteAll(`test${prefixes}/`);
-  await until('it is noticed', async () => (await codeOf(() => map.set('x', 2))) === 'ERR_CLUSTER');
+  await until(
+    'the deletion is detected',
+    async () => (await codeOf(() => map.set('x', 2))) === 'ERR_CLUSTER',
+  );
   assert.is(map.get('x'), 1);
   assert.is(await codeOf(() => one.sync()), 'ERR_CLUSTER');
   admin.close();
@@ -250,26 +253,29 @@ test('a running log migrates to etcd together with concurrent changes', async ()
   await thread.close();
 });
 
-inLongRun(test)('a store migrates to etcd only once, and a backup brings it back to disk', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  const directory = join(folder, 'store');
-  const own = await open({ ...SMALL, directory });
-  await (await own.map('m')).set('x', 1);
-  await own.close();
-  const options = { directory, etcd: place() };
-  for (const value of [1, 2]) {
-    const tango = await open({ ...SMALL, ...options });
-    const map = await tango.map<string, number>('m');
-    assert.is(map.get('x'), value);
-    await map.set('x', value + 1);
-    if (value === 2) await tango.backup(join(folder, 'back'));
-    await tango.close();
-  }
-  assert.is(await codeOf(() => open({ directory })), 'ERR_UNSUPPORTED');
-  const back = await opening({ directory: join(folder, 'back') });
-  assert.is((await back.map('m')).get('x'), 3);
-  rmSync(folder, { recursive: true });
-});
+inLongRun(test)(
+  'a store migrates to etcd only once, and a backup brings it back to disk',
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+    const directory = join(folder, 'store');
+    const own = await open({ ...SMALL, directory });
+    await (await own.map('m')).set('x', 1);
+    await own.close();
+    const options = { directory, etcd: place() };
+    for (const value of [1, 2]) {
+      const tango = await open({ ...SMALL, ...options });
+      const map = await tango.map<string, number>('m');
+      assert.is(map.get('x'), value);
+      await map.set('x', value + 1);
+      if (value === 2) await tango.backup(join(folder, 'back'));
+      await tango.close();
+    }
+    assert.is(await codeOf(() => open({ directory })), 'ERR_UNSUPPORTED');
+    const back = await opening({ directory: join(folder, 'back') });
+    assert.is((await back.map('m')).get('x'), 3);
+    rmSync(folder, { recursive: true });
+  },
+);
 
 inLongRun(test)('a failed migration changes nothing', async () => {
   const [one] = await two();

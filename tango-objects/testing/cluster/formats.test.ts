@@ -102,7 +102,7 @@ test('upgrades a format 1 log without loss once no older process is alive', asyn
   assert.equal(Object.fromEntries(await other.map('map')), { before: 1, after: 2, upgraded: 3 });
 });
 
-test('a rejected open creates no log, and an abort cannot cancel an open that has created the log', async () => {
+test('a rejected open creates no log, and an abort after the creation has no effect', async () => {
   assert.is(await codeOf(() => withoutMemory(() => openAt('new'))), 'ERR_OUT_OF_MEMORY');
   const controller = new AbortController();
   const opening = openAt('new', { signal: controller.signal });
@@ -113,7 +113,7 @@ test('a rejected open creates no log, and an abort cannot cancel an open that ha
   assert.is(await codeOf(() => openAt('new', { signal: abortedAtNextThread() })), 'ERR_ABORTED');
 });
 
-test('a rejected migration leaves the store unchanged, and a successful one writes the current format', async () => {
+test('a store is unchanged by a rejected migration, and migrates to the current format', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-formats-'));
   const tango = await open({ directory, logBytes: 2 ** 20 });
   await (await tango.map('map')).set('key', 1);

@@ -124,7 +124,7 @@ async function diesWithChange(isElsewhere: boolean): Promise<void> {
   const { worker } = await start('writer', { handle: one.handle, lock: 'l' });
   const lock = await next.lock('l');
   const hold = lock.acquire();
-  await until('it is in line', () => lock.waiting === 1);
+  await until('the request is queued', () => lock.waiting === 1);
   isSlow = true;
   worker.postMessage('change it');
   await within(LATEST_MS, 'the change', isSent);
@@ -134,8 +134,9 @@ async function diesWithChange(isElsewhere: boolean): Promise<void> {
 }
 
 for (const where of ['in another process', 'in the same process']) {
-  lostLocks(`no thread ${where} acquires a lock before the changes of its dead holder are in the log`, () =>
-    diesWithChange(where === 'in another process'),
+  lostLocks(
+    `no thread ${where} acquires a lock before the changes of its dead holder are in the log`,
+    () => diesWithChange(where === 'in another process'),
   );
 }
 
@@ -152,7 +153,7 @@ inLongRun(lostLocks)('appends nothing from a thread after its death was announce
   const place = places.find((thread) => threads.tenant(thread) === writer);
   assert.ok(place !== undefined && threads.markExited(place, writer));
   await worker.terminate();
-  await until('the place is free', () => threads.incarnation(place) === 0);
+  await until('the thread slot is free', () => threads.incarnation(place) === 0);
   await start('lock', { handle: one.handle, lock: 'next', what: 'hold', shared: nothing() });
   assert.ok(threads.tenant(place) > writer, 'the next thread has its place');
   await within(LATEST_MS, 'the lock of a dead thread', (await other.lock('l')).acquire());

@@ -181,19 +181,22 @@ async function moveOver(scene: Scene, breaks = 1): Promise<void> {
   await scene.check(last);
 }
 
-inLongRun(test)('can be closed while etcd does not answer the last step of a migration', async () => {
-  const scene = await Scene.begin({ at: LAST_STEP, arrives: false });
-  const own = await open({ ...SMALL, directory: scene.directory });
-  const last = await increment(own, 0);
-  const broken = scene.link.broken();
-  const code = codeOf(() => own.migrate({ etcd: scene.overLink }));
-  await broken;
-  await own.close();
-  // Only the cluster knows whether the migration completed.
-  assert.is(await codeOf(() => open({ directory: scene.directory })), 'ERR_UNSUPPORTED');
-  assert.is(await code, 'ERR_CLOSED');
-  await scene.check(last);
-});
+inLongRun(test)(
+  'can be closed while etcd does not answer the last step of a migration',
+  async () => {
+    const scene = await Scene.begin({ at: LAST_STEP, arrives: false });
+    const own = await open({ ...SMALL, directory: scene.directory });
+    const last = await increment(own, 0);
+    const broken = scene.link.broken();
+    const code = codeOf(() => own.migrate({ etcd: scene.overLink }));
+    await broken;
+    await own.close();
+    // Only the cluster knows whether the migration completed.
+    assert.is(await codeOf(() => open({ directory: scene.directory })), 'ERR_UNSUPPORTED');
+    assert.is(await code, 'ERR_CLOSED');
+    await scene.check(last);
+  },
+);
 
 inLongRun(test)('the migrating thread never blocks', async () => {
   const scene = await Scene.begin({ at: LAST_STEP, arrives: true });
@@ -214,14 +217,17 @@ inLongRun(test)('the migrating thread never blocks', async () => {
   await scene.check(1);
 });
 
-inLongRun(test)('reports that the log has moved if it then cannot be opened in the cluster', async () => {
-  const scene = await Scene.begin({ at: OPENING, arrives: false });
-  const own = await open({ ...SMALL, directory: scene.directory });
-  const error = await own.migrate({ etcd: scene.overLink }).catch((one) => one);
-  assert.is(error.code, 'ERR_CLOSED');
-  assert.match(error.message, /the log has moved.*open it with `etcd`/);
-  assert.instance(error.cause, TangoError);
-  await scene.check(0);
-});
+inLongRun(test)(
+  'reports that the log has moved if it then cannot be opened in the cluster',
+  async () => {
+    const scene = await Scene.begin({ at: OPENING, arrives: false });
+    const own = await open({ ...SMALL, directory: scene.directory });
+    const error = await own.migrate({ etcd: scene.overLink }).catch((one) => one);
+    assert.is(error.code, 'ERR_CLOSED');
+    assert.match(error.message, /the log has moved.*open it with `etcd`/);
+    assert.instance(error.cause, TangoError);
+    await scene.check(0);
+  },
+);
 
 moves.run();

@@ -39,41 +39,50 @@ async function unusedAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-inLongRun(moves)('rejects the migration of a log whose options etcd does not support, and the log stays usable', async () => {
-  const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
-  const wrong: [OpenOptions, MigrateOptions, string][] = [
-    [{ sequencer: false }, { etcd }, 'ERR_UNSUPPORTED'],
-    [{ sessionTimeoutMs: 500 }, { etcd }, 'ERR_INVALID_ARGUMENT'],
-    [{}, {} as MigrateOptions, 'ERR_INVALID_ARGUMENT'],
-  ];
-  for (const [options, to, code] of wrong) {
-    const tango = await open({ ...SMALL, ...options });
-    assert.is(await codeOf(() => tango.migrate(to)), code, JSON.stringify(options));
+inLongRun(moves)(
+  'rejects the migration of a log whose options etcd does not support, and the log stays usable',
+  async () => {
+    const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
+    const wrong: [OpenOptions, MigrateOptions, string][] = [
+      [{ sequencer: false }, { etcd }, 'ERR_UNSUPPORTED'],
+      [{ sessionTimeoutMs: 500 }, { etcd }, 'ERR_INVALID_ARGUMENT'],
+      [{}, {} as MigrateOptions, 'ERR_INVALID_ARGUMENT'],
+    ];
+    for (const [options, to, code] of wrong) {
+      const tango = await open({ ...SMALL, ...options });
+      assert.is(await codeOf(() => tango.migrate(to)), code, JSON.stringify(options));
+      assert.is(await tango.log.append(new Uint8Array(1)), 0);
+      await tango.close();
+    }
+  },
+);
+
+inLongRun(moves)(
+  'rejects the migration of a log without a sequencer, and the log stays usable',
+  async () => {
+    const tango = await open(SMALL);
+    await tango.log.reconfigure({ sequencer: 'none' });
+    const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
+    assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_UNSUPPORTED');
     assert.is(await tango.log.append(new Uint8Array(1)), 0);
     await tango.close();
-  }
-});
+  },
+);
 
-inLongRun(moves)('rejects the migration of a log without a sequencer, and the log stays usable', async () => {
-  const tango = await open(SMALL);
-  await tango.log.reconfigure({ sequencer: 'none' });
-  const etcd = { endpoints: [await unusedAddress()], prefix: 'p' };
-  assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_UNSUPPORTED');
-  assert.is(await tango.log.append(new Uint8Array(1)), 0);
-  await tango.close();
-});
-
-inLongRun(moves)('closes the store if the cluster is unreachable, so that it can be reopened', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  const directory = join(folder, 'store');
-  await (await open({ ...SMALL, directory })).close();
-  const etcd = { endpoints: [await unusedAddress()], prefix: 'p', timeoutMs: 100 };
-  for (let i = 0; i < 2; i++) {
-    assert.is(await codeOf(() => open({ directory, etcd })), 'ERR_CLUSTER');
-  }
-  await (await open({ directory })).close();
-  rmSync(folder, { recursive: true });
-});
+inLongRun(moves)(
+  'closes the store if the cluster is unreachable, so that it can be reopened',
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+    const directory = join(folder, 'store');
+    await (await open({ ...SMALL, directory })).close();
+    const etcd = { endpoints: [await unusedAddress()], prefix: 'p', timeoutMs: 100 };
+    for (let i = 0; i < 2; i++) {
+      assert.is(await codeOf(() => open({ directory, etcd })), 'ERR_CLUSTER');
+    }
+    await (await open({ directory })).close();
+    rmSync(folder, { recursive: true });
+  },
+);
 
 if (ETCD_VERSION !== undefined) {
   inLongRun(moves)('the signal passed to open() does not affect a later migration', async () => {
@@ -216,25 +225,22 @@ if (ETCD_VERSION !== undefined) {
     },
   );
 
-  inLongRun(moves)(
-    'a lock held in a backup is not attributed to a new process',
-    async () => {
-      const etcd = await EtcdCluster.start();
-      const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-      const directory = join(folder, 'store');
-      const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
-      const lost = await open({ ...SMALL, etcd: at('lost') });
-      await (await lost.lock('held')).acquire();
-      await lost.backup(directory);
-      const next = await open({ ...SMALL, directory, etcd: at('next') });
-      // Start a session in this thread. The previous session with the same number has ended.
-      await within(10_000, 'any lock', (await next.lock('other')).acquire());
-      await within(10_000, 'the lock', (await next.lock('held')).acquire());
-      await Promise.all([lost.close(), next.close()]);
-      await etcd.stop();
-      rmSync(folder, { recursive: true });
-    },
-  );
+  inLongRun(moves)('a lock held in a backup is not attributed to a new process', async () => {
+    const etcd = await EtcdCluster.start();
+    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+    const directory = join(folder, 'store');
+    const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
+    const lost = await open({ ...SMALL, etcd: at('lost') });
+    await (await lost.lock('held')).acquire();
+    await lost.backup(directory);
+    const next = await open({ ...SMALL, directory, etcd: at('next') });
+    // Start a session in this thread. The previous session with the same number has ended.
+    await within(10_000, 'any lock', (await next.lock('other')).acquire());
+    await within(10_000, 'the lock', (await next.lock('held')).acquire());
+    await Promise.all([lost.close(), next.close()]);
+    await etcd.stop();
+    rmSync(folder, { recursive: true });
+  });
 }
 
 moves.run();

@@ -41,19 +41,16 @@ rules.after.each(async () => {
   await Promise.all(opened.splice(0).map((tango) => tango.close()));
 });
 
-rules(
-  'a transaction does not fail because of a stale view of an acknowledged change',
-  async () => {
-    const [one, other] = await processes(2, 20);
-    for (let i = 0; i < 20; i++) {
-      await one.map.set(0, `${i}`);
-      await other.tango.transact(() => {
-        const found = other.map.get(0);
-        if (found !== `${i}`) throw new Error(`found=${found} expected=${i}`);
-      });
-    }
-  },
-);
+rules('a transaction does not fail because of a stale view of an acknowledged change', async () => {
+  const [one, other] = await processes(2, 20);
+  for (let i = 0; i < 20; i++) {
+    await one.map.set(0, `${i}`);
+    await other.tango.transact(() => {
+      const found = other.map.get(0);
+      if (found !== `${i}`) throw new Error(`found=${found} expected=${i}`);
+    });
+  }
+});
 
 inLongRun(rules)('checkpoints of several processes do not fill the log', async () => {
   const all = await processes(3, 0);
@@ -65,7 +62,7 @@ inLongRun(rules)('checkpoints of several processes do not fill the log', async (
   const writing = all.map(async ({ map }, first) => {
     for (let i = first; !isOver; i++) await map.set(i % 75, 'x'.repeat(4000));
   });
-  await until('the log was trimmed again and again', () => checkpoints() >= 4);
+  await until('four checkpoints', () => checkpoints() >= 4);
   isOver = true;
   await Promise.all(writing);
   await Promise.all(all.map(({ tango }) => tango.sync()));
@@ -133,7 +130,7 @@ inLongRun(rules)(
       for (let k = 0; k < 20; k++) await map.set(k, i);
       await one.forget(await one.checkpoint());
       cut.reconnect();
-      await until('the trim is known', () => sequencer.trimMark() >= 20 * i);
+      await until('the trim has arrived', () => sequencer.trimMark() >= 20 * i);
       assert.is(await other.transact(() => same.get(0)), i);
     }
   },

@@ -144,7 +144,7 @@ for (const place of PLACES) {
         job.finishSync();
       });
     });
-    await until('all jobs have ended', () => tokens.size === JOBS && jobs.stats().failed === 1);
+    await until('all jobs have finished', () => tokens.size === JOBS && jobs.stats().failed === 1);
     await jobs.drain();
     await until('all permits are free', () => lock.holders.length + lock.waiting === 0);
     const used = [...tokens.values()].flat();

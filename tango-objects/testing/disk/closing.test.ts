@@ -70,7 +70,7 @@ for (const timeoutMs of [0, undefined]) {
     await jobs.add('x');
     let finish: (() => void) | undefined;
     const work = jobs.work(() => new Promise<void>((resolve) => (finish = resolve)));
-    await until('the job has begun', () => finish !== undefined);
+    await until('the job has started', () => finish !== undefined);
     const release = await blockWrites(tango);
     const drained = jobs.drain({ timeoutMs }).then(() => 'drained');
     if (timeoutMs === undefined) finish?.();
@@ -123,12 +123,15 @@ async function leaveHole(tango: Tango) {
   return { sealHead: () => slots.seal(map.epoch), assertFilled };
 }
 
-closing('close() fills an unfinished append, so that its writer cannot succeed afterwards', async () => {
-  const tango = await openLater();
-  const { assertFilled } = await leaveHole(tango);
-  await tango.close();
-  assertFilled();
-});
+closing(
+  'close() fills an unfinished append, so that its writer cannot succeed afterwards',
+  async () => {
+    const tango = await openLater();
+    const { assertFilled } = await leaveHole(tango);
+    await tango.close();
+    assertFilled();
+  },
+);
 
 closing('close() fills an unfinished append during a reconfiguration', async () => {
   const tango = await openLater();
@@ -178,7 +181,7 @@ closing('close() of an attached thread rejects if the disk fails, but still deta
   release(Pen.SYNC_FAILED);
   assert.is(await codeOf(() => writer.close()), 'ERR_DISK_FAILED');
   assert.is(await codeOf(() => reader.close()), 'none', 'it has changed nothing');
-  await until('both have left', () => tango.stats().attached === 1);
+  await until('both threads have detached', () => tango.stats().attached === 1);
   assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
 });
 

@@ -76,15 +76,18 @@ inLongRun(keptLog)('opens on a full disk, even if it has to free space', async (
   assert.is(stdout, '1 ERR_DISK_FULL\n');
 });
 
-keptLog("persists all changes of a program that exits without close(), with durability 'later'", async () => {
-  const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
-  const args = ['--input-type=module', '-e', UNCLOSED, href, directory];
-  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  assert.is(status, 0, stderr);
-  const map = await (await openIt()).map<number | string, string>('numbers');
-  assert.is(map.size, 51);
-  assert.is(map.get('last'), 'made at the end');
-});
+keptLog(
+  "persists all changes of a program that exits without close(), with durability 'later'",
+  async () => {
+    const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
+    const args = ['--input-type=module', '-e', UNCLOSED, href, directory];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    assert.is(status, 0, stderr);
+    const map = await (await openIt()).map<number | string, string>('numbers');
+    assert.is(map.size, 51);
+    assert.is(map.get('last'), 'made at the end');
+  },
+);
 
 keptLog('restores entries at the same positions and preserves trims', async () => {
   const first = await openIt();
@@ -104,19 +107,22 @@ keptLog('restores entries at the same positions and preserves trims', async () =
   assert.ok((await log.append(bytes('d'))) > told[3]);
 });
 
-inLongRun(keptLog)('does not show the locks or ephemeral nodes of an earlier process, even in the first read', async () => {
-  const tango = await openIt();
-  const namespace = await tango.namespace('n');
-  await namespace.create('/leader', 'me', { ephemeral: true });
-  const hold = await (await tango.lock('l')).acquire();
-  // A backup has the same content as the store of a killed process.
-  const copy = join(directory, 'copy');
-  await tango.backup(copy);
-  const next = await openIt({ directory: copy });
-  assert.is((await next.namespace('n')).exists('/leader'), undefined);
-  assert.is((await next.lock('l')).holder, undefined);
-  assert.ok(hold.isHeld);
-});
+inLongRun(keptLog)(
+  'does not show the locks or ephemeral nodes of an earlier process, even in the first read',
+  async () => {
+    const tango = await openIt();
+    const namespace = await tango.namespace('n');
+    await namespace.create('/leader', 'me', { ephemeral: true });
+    const hold = await (await tango.lock('l')).acquire();
+    // A backup has the same content as the store of a killed process.
+    const copy = join(directory, 'copy');
+    await tango.backup(copy);
+    const next = await openIt({ directory: copy });
+    assert.is((await next.namespace('n')).exists('/leader'), undefined);
+    assert.is((await next.lock('l')).holder, undefined);
+    assert.ok(hold.isHeld);
+  },
+);
 
 for (const isSync of [true, false]) {
   inLongRun(keptLog)(`trims persist across a reopen: ${isSync ? 'sync' : 'async'}`, async () => {
@@ -204,15 +210,18 @@ inLongRun(keptLog)('a synchronous trim throws instead of waiting for a dead jour
   assert.is((await tango.log.read(position)).kind, 'trimmed');
 });
 
-inLongRun(keptLog)('close() ends a blocked call in another thread even if the journal has died', async () => {
-  const tango = await openIt();
-  const worker = await AttachedWorker.start(tango.handle);
-  const load = worker.call('loadSync', 8);
-  await tango.kill('journal');
-  await tango.close();
-  assert.is((await load).code, 'ERR_CLOSED');
-  await worker.terminate();
-});
+inLongRun(keptLog)(
+  'close() ends a blocked call in another thread even if the journal has died',
+  async () => {
+    const tango = await openIt();
+    const worker = await AttachedWorker.start(tango.handle);
+    const load = worker.call('loadSync', 8);
+    await tango.kill('journal');
+    await tango.close();
+    assert.is((await load).code, 'ERR_CLOSED');
+    await worker.terminate();
+  },
+);
 
 inLongRun(keptLog)('close() waits for a backup that is just starting', async () => {
   const tango = await openIt();
@@ -341,35 +350,40 @@ keptLog('rejects unsafe trims, reconfigurations and backups', async () => {
   assert.is(await codeOf(() => tango.backup('')), 'ERR_INVALID_ARGUMENT');
 });
 
-inLongRun(keptLog)('can be reopened with larger sizes, and rejects options that do not fit its entries', async () => {
-  const first = await openIt({ logBytes: 2 ** 20, entryBytesMax: 1000 });
-  const position = await first.log.append(bytes('small'));
-  const entries = Array.from({ length: 300 }, () => first.log.append(new Uint8Array(900)));
-  const filling = (await Promise.all(entries)).sort((a, b) => a - b);
-  // Spread the trims over several segments, some far from their entry and some right after it.
-  const trimmed = filling.filter((_, i) => i % 7 === 0);
-  await Promise.all(trimmed.map((at) => first.log.trim(at)));
-  const last = await first.log.append(bytes('trimmed'));
-  await first.log.trim(last);
-  await first.close();
-  for (const options of [{ entryBytesMax: 999 }, { backpointers: 8 }]) {
-    const code = await codeOf(() => openIt(options));
-    assert.is(code, 'ERR_INVALID_ARGUMENT');
-  }
-  const larger = await openIt({ logBytes: 2 ** 23, entryBytesMax: 100_000 });
-  await larger.log.append(new Uint8Array(100_000));
-  await larger.close();
-  const { log } = await openIt();
-  const entry = await log.read(position);
-  assert.is(entry.kind === 'data' && Buffer.from(entry.payload).toString(), 'small');
-  const kinds = await Promise.all([...filling, last].map(async (at) => (await log.read(at)).kind));
-  const expected = [...filling, last].map((at) => trimmed.includes(at) || at === last);
-  assert.equal(
-    kinds.map((kind) => kind === 'trimmed'),
-    expected,
-  );
-  assert.is(await codeOf(() => log.append(new Uint8Array(100_001))), 'ERR_ENTRY_TOO_LARGE');
-});
+inLongRun(keptLog)(
+  'can be reopened with larger sizes, and rejects options that do not fit its entries',
+  async () => {
+    const first = await openIt({ logBytes: 2 ** 20, entryBytesMax: 1000 });
+    const position = await first.log.append(bytes('small'));
+    const entries = Array.from({ length: 300 }, () => first.log.append(new Uint8Array(900)));
+    const filling = (await Promise.all(entries)).sort((a, b) => a - b);
+    // Spread the trims over several segments, some far from their entry and some right after it.
+    const trimmed = filling.filter((_, i) => i % 7 === 0);
+    await Promise.all(trimmed.map((at) => first.log.trim(at)));
+    const last = await first.log.append(bytes('trimmed'));
+    await first.log.trim(last);
+    await first.close();
+    for (const options of [{ entryBytesMax: 999 }, { backpointers: 8 }]) {
+      const code = await codeOf(() => openIt(options));
+      assert.is(code, 'ERR_INVALID_ARGUMENT');
+    }
+    const larger = await openIt({ logBytes: 2 ** 23, entryBytesMax: 100_000 });
+    await larger.log.append(new Uint8Array(100_000));
+    await larger.close();
+    const { log } = await openIt();
+    const entry = await log.read(position);
+    assert.is(entry.kind === 'data' && Buffer.from(entry.payload).toString(), 'small');
+    const kinds = await Promise.all(
+      [...filling, last].map(async (at) => (await log.read(at)).kind),
+    );
+    const expected = [...filling, last].map((at) => trimmed.includes(at) || at === last);
+    assert.equal(
+      kinds.map((kind) => kind === 'trimmed'),
+      expected,
+    );
+    assert.is(await codeOf(() => log.append(new Uint8Array(100_001))), 'ERR_ENTRY_TOO_LARGE');
+  },
+);
 
 function told(tango: Tango): DiskStats {
   return tango.stats().disk as DiskStats;

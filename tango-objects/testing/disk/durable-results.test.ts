@@ -42,22 +42,25 @@ keptResults('a lock passes to the next holder only after the release is durable'
   }
 });
 
-inLongRun(keptResults)('until() resolves only after the data that it found is durable', async () => {
-  const options = { directory: join(directory, 'until'), logBytes: 2 ** 20, entryBytesMax: 4096 };
-  const tango = await logs.openWithThreads(options);
-  const other = await logs.attach(tango);
-  const [counter, same] = [await tango.counter('c'), await other.counter('c')];
-  const { sequencer } = new LogMemory(tango.handle.buffers);
-  for (let round = 1; round <= 4 * ROUNDS; round++) {
-    const found = other.until(() => same.value === round || undefined);
-    await tango.flush();
-    const changedAt = tango.log.tailSync();
-    const changed = counter.add(1);
-    await within(DEADLINE_MS, 'the change', found);
-    assert.ok(sequencer.durableMark() > changedAt, 'what was found is on the disk');
-    await changed;
-  }
-});
+inLongRun(keptResults)(
+  'until() ends its wait only after the data that it found is durable',
+  async () => {
+    const options = { directory: join(directory, 'until'), logBytes: 2 ** 20, entryBytesMax: 4096 };
+    const tango = await logs.openWithThreads(options);
+    const other = await logs.attach(tango);
+    const [counter, same] = [await tango.counter('c'), await other.counter('c')];
+    const { sequencer } = new LogMemory(tango.handle.buffers);
+    for (let round = 1; round <= 4 * ROUNDS; round++) {
+      const found = other.until(() => same.value === round || undefined);
+      await tango.flush();
+      const changedAt = tango.log.tailSync();
+      const changed = counter.add(1);
+      await within(DEADLINE_MS, 'the change', found);
+      assert.ok(sequencer.durableMark() > changedAt, 'what was found is on the disk');
+      await changed;
+    }
+  },
+);
 
 const LATER = { durability: 'later' } as const;
 const COMMIT = { durability: 'commit' } as const;
@@ -113,42 +116,45 @@ for (const link of LINKS) {
 }
 
 for (const durability of ['commit', 'later'] as const) {
-  keptResults(`object and call options determine what waits for the disk in a '${durability}' log`, async () => {
-    const options = { ...SMALL, durability, directory: join(directory, durability) };
-    const tango = await logs.openWithThreads(options);
-    const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
-    const plain = await tango.map('plain');
-    assert.is(await tango.map('plain', { durability: undefined }), plain);
-    const told: string[] = [];
-    const all = await withoutDisk(tango, async () => {
-      soon.setSync('due', 1, { ttlMs: 1 });
-      for (const end = Date.now() + 2; Date.now() < end; );
-      const calls = Object.entries({
-        'waits: a change': sure.set(1, 1),
-        'a change': soon.set(1, 1),
-        'waits: both': tango.transact(() => [soon.setSync(2, 1), sure.setSync(2, 1)]),
-        'one is only read': tango.transact(() => soon.setSync(3, sure.get(1))),
-        'waits: only a read': tango.transact(() => sure.get(1)),
-        'waits: a read beside an expiry': tango.transact(() => [soon.get('due'), sure.get(1)]),
-        'waits: a part against the whole': tango.transact(
-          () => tango.transactSync(() => 1, COMMIT),
-          LATER,
-        ),
-        'by its option': tango.transact(() => sure.setSync(4, 1), LATER),
-        'waits: by its option': tango.transact(() => soon.setSync(5, 1), COMMIT),
-        'waits: by a part': tango.transact(() =>
-          tango.transactSync(() => soon.setSync(6, 1), COMMIT),
-        ),
-        [durability === 'commit' ? 'waits: as the log' : 'as the log']: plain.set(1, 1),
+  keptResults(
+    `object and call options determine what waits for the disk in a '${durability}' log`,
+    async () => {
+      const options = { ...SMALL, durability, directory: join(directory, durability) };
+      const tango = await logs.openWithThreads(options);
+      const [soon, sure] = [await tango.map('soon', LATER), await tango.map('sure', COMMIT)];
+      const plain = await tango.map('plain');
+      assert.is(await tango.map('plain', { durability: undefined }), plain);
+      const told: string[] = [];
+      const all = await withoutDisk(tango, async () => {
+        soon.setSync('due', 1, { ttlMs: 1 });
+        for (const end = Date.now() + 2; Date.now() < end; );
+        const calls = Object.entries({
+          'waits: a change': sure.set(1, 1),
+          'a change': soon.set(1, 1),
+          'waits: both': tango.transact(() => [soon.setSync(2, 1), sure.setSync(2, 1)]),
+          'one is only read': tango.transact(() => soon.setSync(3, sure.get(1))),
+          'waits: only a read': tango.transact(() => sure.get(1)),
+          'waits: a read beside an expiry': tango.transact(() => [soon.get('due'), sure.get(1)]),
+          'waits: a part against the whole': tango.transact(
+            () => tango.transactSync(() => 1, COMMIT),
+            LATER,
+          ),
+          'by its option': tango.transact(() => sure.setSync(4, 1), LATER),
+          'waits: by its option': tango.transact(() => soon.setSync(5, 1), COMMIT),
+          'waits: by a part': tango.transact(() =>
+            tango.transactSync(() => soon.setSync(6, 1), COMMIT),
+          ),
+          [durability === 'commit' ? 'waits: as the log' : 'as the log']: plain.set(1, 1),
+        });
+        const ended = calls.map(([name, call]) => call.then(() => told.push(name)));
+        const early = calls.map(([name]) => name).filter((name) => !name.startsWith('waits'));
+        await until('the early results', () => early.every((name) => told.includes(name)));
+        assert.equal(told.sort(), early.sort());
+        return ended;
       });
-      const ended = calls.map(([name, call]) => call.then(() => told.push(name)));
-      const early = calls.map(([name]) => name).filter((name) => !name.startsWith('waits'));
-      await until('the early results', () => early.every((name) => told.includes(name)));
-      assert.equal(told.sort(), early.sort());
-      return ended;
-    });
-    await within(DEADLINE_MS, 'the other results', Promise.all(all));
-  });
+      await within(DEADLINE_MS, 'the other results', Promise.all(all));
+    },
+  );
 }
 
 keptResults("watches, exports and backups wait for the disk, also in a 'later' log", async () => {
@@ -202,24 +208,27 @@ keptResults('rejects an unknown durability and creates no object', async () => {
   assert.is(await (await tango.counter('x', COMMIT)).add(1), 1, 'in memory it changes nothing');
 });
 
-keptResults('a caller can write the file directly, and the next process finds the change', async () => {
-  const options = { ...SMALL, directory: join(directory, 'own') };
-  const tango = await logs.openWithThreads(options);
-  const counter = await tango.counter('c');
-  const { journalPen, sequencer } = new LogMemory(tango.handle.buffers);
-  await until('a change without a message', () => {
-    const { received } = tango.stats().thread;
-    const wasOffered = journalPen.isOffered;
-    counter.addSync(1);
-    assert.is(sequencer.durableMark(), tango.log.tailSync());
-    return wasOffered && tango.stats().thread.received === received;
-  });
-  await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
-  const sum = counter.addSync(1);
-  await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
-  assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
-  await tango.close();
-  assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
-});
+keptResults(
+  'a caller can write the file directly, and the next process finds the change',
+  async () => {
+    const options = { ...SMALL, directory: join(directory, 'own') };
+    const tango = await logs.openWithThreads(options);
+    const counter = await tango.counter('c');
+    const { journalPen, sequencer } = new LogMemory(tango.handle.buffers);
+    await until('a change without a message', () => {
+      const { received } = tango.stats().thread;
+      const wasOffered = journalPen.isOffered;
+      counter.addSync(1);
+      assert.is(sequencer.durableMark(), tango.log.tailSync());
+      return wasOffered && tango.stats().thread.received === received;
+    });
+    await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.DROPPED));
+    const sum = counter.addSync(1);
+    await until('the write lock is free', () => journalPen.pass(Pen.FREE, Pen.SYNC_FAILED));
+    assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
+    await tango.close();
+    assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
+  },
+);
 
 keptResults.run();

@@ -304,28 +304,31 @@ history(
   },
 );
 
-history('in a cluster, a process retains its pinned entries while another process trims', async () => {
-  const cluster = new MemoryCluster({ random: new Random(1) });
-  const join = async () =>
-    logs.add(await openInThread(Tango, { historyBytes: 0 }, await cluster.open()));
-  const [writer, reader] = [await join(), await join()];
-  const values = await writer.map<string, string>('values', { values: 'log' });
-  await values.set('key', 'old');
-  await churn(writer);
-  const position = await reader.sync();
-  const snapshot = await reader.at(position);
-  const feed = reader.changes({ objects: ['hot'] })[Symbol.asyncIterator]();
-  await values.set('key', 'new');
-  await churn(writer);
-  await untilTrimmed(writer, position);
-  await reader.sync();
-  assert.is((await snapshot.map('values', { values: 'log' })).get('key'), 'old');
-  snapshot.close();
-  const delivered = await take(feed, ROUNDS * KEYS);
-  assert.equal(delivered[0].updates[0].operation, { set: 0, value: ROUNDS + 1 });
-  await feed.return?.();
-  await untilTrimmed(reader, position);
-});
+history(
+  'in a cluster, a process retains its pinned entries while another process trims',
+  async () => {
+    const cluster = new MemoryCluster({ random: new Random(1) });
+    const join = async () =>
+      logs.add(await openInThread(Tango, { historyBytes: 0 }, await cluster.open()));
+    const [writer, reader] = [await join(), await join()];
+    const values = await writer.map<string, string>('values', { values: 'log' });
+    await values.set('key', 'old');
+    await churn(writer);
+    const position = await reader.sync();
+    const snapshot = await reader.at(position);
+    const feed = reader.changes({ objects: ['hot'] })[Symbol.asyncIterator]();
+    await values.set('key', 'new');
+    await churn(writer);
+    await untilTrimmed(writer, position);
+    await reader.sync();
+    assert.is((await snapshot.map('values', { values: 'log' })).get('key'), 'old');
+    snapshot.close();
+    const delivered = await take(feed, ROUNDS * KEYS);
+    assert.equal(delivered[0].updates[0].operation, { set: 0, value: ROUNDS + 1 });
+    await feed.return?.();
+    await untilTrimmed(reader, position);
+  },
+);
 
 history('rejects invalid values and names the option', async () => {
   const bad = [-1, 0.5, Number.NaN, -Infinity, '0', null, 1n].map((historyBytes) => ({

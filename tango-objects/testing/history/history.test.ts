@@ -146,37 +146,40 @@ async function all(changes: AsyncIterable<Change>): Promise<Change[]> {
   return list;
 }
 
-history('a feed delivers each change once, groups transactions, and can resume at any change', async () => {
-  const tango = await logs.open();
-  const map = await tango.map<string, number>('m');
-  const counter = await tango.counter('c');
-  const from = tango.log.tailSync();
-  await Promise.all([
-    map.set('a', 1),
-    counter.add(2),
-    tango.transact(() => {
-      transfer(map, 'a', 'b', 5);
-      counter.addSync(1);
-    }),
-    map.clear(),
-  ]);
-  const to = tango.log.tailSync();
-  const told = await all(tango.changes({ from, to }));
-  assert.equal(
-    told.map(({ updates }) => updates.map(({ object, keys }) => [object, ...keys])),
-    [[['m', 'a']], [['c']], [['m', 'a'], ['m', 'b'], ['c']], [['m']]],
-  );
-  assert.equal(told[1].updates[0].operation, 2);
-  for (const [i, { position, index }] of told.entries()) {
-    const rest = await all(tango.changes({ from: { position, index: index + 1 }, to }));
-    assert.equal(rest, told.slice(i + 1));
-  }
-  const ofCounter = await all(tango.changes({ from, to, objects: ['c'] }));
-  assert.is(ofCounter.length, 2);
-  assert.is(await codeOf(() => tango.changes({ objects: [1] as never })), 'ERR_INVALID_ARGUMENT');
-  assert.is(await codeOf(() => tango.changes({ from: -1 })), 'ERR_INVALID_ARGUMENT');
-  assert.is(await codeOf(() => tango.changes({ since: 1 } as never)), 'ERR_INVALID_ARGUMENT');
-});
+history(
+  'a feed delivers each change once, groups transactions, and can resume at any change',
+  async () => {
+    const tango = await logs.open();
+    const map = await tango.map<string, number>('m');
+    const counter = await tango.counter('c');
+    const from = tango.log.tailSync();
+    await Promise.all([
+      map.set('a', 1),
+      counter.add(2),
+      tango.transact(() => {
+        transfer(map, 'a', 'b', 5);
+        counter.addSync(1);
+      }),
+      map.clear(),
+    ]);
+    const to = tango.log.tailSync();
+    const told = await all(tango.changes({ from, to }));
+    assert.equal(
+      told.map(({ updates }) => updates.map(({ object, keys }) => [object, ...keys])),
+      [[['m', 'a']], [['c']], [['m', 'a'], ['m', 'b'], ['c']], [['m']]],
+    );
+    assert.equal(told[1].updates[0].operation, 2);
+    for (const [i, { position, index }] of told.entries()) {
+      const rest = await all(tango.changes({ from: { position, index: index + 1 }, to }));
+      assert.equal(rest, told.slice(i + 1));
+    }
+    const ofCounter = await all(tango.changes({ from, to, objects: ['c'] }));
+    assert.is(ofCounter.length, 2);
+    assert.is(await codeOf(() => tango.changes({ objects: [1] as never })), 'ERR_INVALID_ARGUMENT');
+    assert.is(await codeOf(() => tango.changes({ from: -1 })), 'ERR_INVALID_ARGUMENT');
+    assert.is(await codeOf(() => tango.changes({ since: 1 } as never)), 'ERR_INVALID_ARGUMENT');
+  },
+);
 
 history('a feed waits for new changes until its signal aborts', async () => {
   const tango = await logs.open({ link: 'mailbox' });

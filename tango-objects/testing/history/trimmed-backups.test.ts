@@ -73,8 +73,7 @@ backups('a backup restarts if a prefix trim overtakes it', async () => {
 backups('a backup restarts if the prefix is trimmed while it counts trimmed entries', async () => {
   const tango = await logs.open();
   const counter = await tango.counter('counter');
-  // The count pauses after 4,096 positions. This trim does not affect the positions that are still to be
-  // counted.
+  // The count scans backwards and pauses after 4,096 positions, none of which this trim removes.
   for (let i = 0; i < 1000; i++) counter.increaseSync(1);
   const covered = await tango.checkpoint();
   for (let i = 0; i < 5000; i++) tango.log.appendSync(new Uint8Array(1));

@@ -47,31 +47,34 @@ trimmed('a feed continues past a trim that removed no changes to its objects', a
   });
 });
 
-trimmed('a feed fails if a trim removed a plain change, a transaction or a change to a new object', async () => {
-  const tango = await logs.open();
-  const quiet = await tango.register<number>('quiet');
-  const changes: Record<string, () => Promise<unknown>> = {
-    alone: () => quiet.set(1),
-    'in a transaction': async () => {
-      const other = await tango.counter('other');
-      await tango.transact(() => {
-        other.addSync(1);
-        quiet.setSync((quiet.get() ?? 0) + 1);
-      });
-    },
-    'of a lock': async () => (await tango.lock('lock')).tryAcquire(),
-    'of a new name': async () => (await tango.register<number>('new')).set(1),
-  };
-  for (const [name, change] of Object.entries(changes)) {
-    const feed = tango.changes({ objects: ['quiet', 'new', 'lock'] })[Symbol.asyncIterator]();
-    await change();
-    await othersAndTrim(tango);
-    await quiet.set(2);
-    const error = await next(feed).catch((thrown: unknown) => thrown);
-    assert.instance(error, TangoError, name);
-    assert.is((error as TangoError).code, 'ERR_TRIMMED', name);
-  }
-});
+trimmed(
+  'a feed fails if a trim removed a plain change, a transaction or a change to a new object',
+  async () => {
+    const tango = await logs.open();
+    const quiet = await tango.register<number>('quiet');
+    const changes: Record<string, () => Promise<unknown>> = {
+      alone: () => quiet.set(1),
+      'in a transaction': async () => {
+        const other = await tango.counter('other');
+        await tango.transact(() => {
+          other.addSync(1);
+          quiet.setSync((quiet.get() ?? 0) + 1);
+        });
+      },
+      'of a lock': async () => (await tango.lock('lock')).tryAcquire(),
+      'of a new name': async () => (await tango.register<number>('new')).set(1),
+    };
+    for (const [name, change] of Object.entries(changes)) {
+      const feed = tango.changes({ objects: ['quiet', 'new', 'lock'] })[Symbol.asyncIterator]();
+      await change();
+      await othersAndTrim(tango);
+      await quiet.set(2);
+      const error = await next(feed).catch((thrown: unknown) => thrown);
+      assert.instance(error, TangoError, name);
+      assert.is((error as TangoError).code, 'ERR_TRIMMED', name);
+    }
+  },
+);
 
 trimmed('a feed of all objects is unaffected by trimmed application entries', async () => {
   const tango = await logs.open();
@@ -86,43 +89,49 @@ trimmed('a feed of all objects is unaffected by trimmed application entries', as
   assert.is(await codeOf(() => next(feed)), 'ERR_TRIMMED');
 });
 
-trimmed('views continue past application entries that are trimmed singly or as a prefix', async () => {
-  const tango = await logs.open();
-  const other = await logs.attach(tango);
-  const map = await tango.map<string, number>('m');
-  const its = await other.map<string, number>('m');
-  for (const [round, isTogether] of [false, true, false].entries()) {
-    const positions: number[] = [];
-    await map.set('first', round);
-    assert.is(its.get('first'), round);
-    for (let i = 0; i < 10; i++) positions.push(await tango.log.append(Buffer.from('x')));
-    // The commit that follows has a snapshot below the trimmed entries.
-    const feed = tango.changes()[Symbol.asyncIterator]();
-    if (isTogether) await tango.log.trimPrefix(positions[9] + 1);
-    else for (const position of positions) await tango.log.trim(position);
-    await tango.transact(() => map.setSync('second', (map.get('first') ?? 0) + 1));
-    assert.is(its.get('second'), round + 1);
-    assert.is((await next(feed)).updates[0].keys[0], 'second');
-  }
-  const ofObjects = tango.log.tailSync();
-  await map.set('third', 3);
-  assert.is(await codeOf(() => tango.log.trim(ofObjects)), 'ERR_UNSUPPORTED');
-  assert.is(its.get('third'), 3);
-});
+trimmed(
+  'views continue past application entries that are trimmed singly or as a prefix',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const map = await tango.map<string, number>('m');
+    const its = await other.map<string, number>('m');
+    for (const [round, isTogether] of [false, true, false].entries()) {
+      const positions: number[] = [];
+      await map.set('first', round);
+      assert.is(its.get('first'), round);
+      for (let i = 0; i < 10; i++) positions.push(await tango.log.append(Buffer.from('x')));
+      // The commit that follows has a snapshot below the trimmed entries.
+      const feed = tango.changes()[Symbol.asyncIterator]();
+      if (isTogether) await tango.log.trimPrefix(positions[9] + 1);
+      else for (const position of positions) await tango.log.trim(position);
+      await tango.transact(() => map.setSync('second', (map.get('first') ?? 0) + 1));
+      assert.is(its.get('second'), round + 1);
+      assert.is((await next(feed)).updates[0].keys[0], 'second');
+    }
+    const ofObjects = tango.log.tailSync();
+    await map.set('third', 3);
+    assert.is(await codeOf(() => tango.log.trim(ofObjects)), 'ERR_UNSUPPORTED');
+    assert.is(its.get('third'), 3);
+  },
+);
 
-trimmed('after a failover, feeds from before it fail at a trim and later feeds continue', async () => {
-  const tango = await logs.open();
-  const quiet = await tango.register<number>('quiet');
-  await quiet.set(0);
-  const behind = tango.changes({ objects: ['quiet'] })[Symbol.asyncIterator]();
-  await othersAndTrim(tango);
-  await tango.log.reconfigure({ sequencer: 'replace' });
-  const feed = tango.changes({ objects: ['quiet'] })[Symbol.asyncIterator]();
-  await othersAndTrim(tango);
-  await quiet.set(1);
-  assert.equal((await next(feed)).updates[0].operation, { set: 1 });
-  assert.is(await codeOf(() => next(behind)), 'ERR_TRIMMED');
-});
+trimmed(
+  'after a failover, feeds from before it fail at a trim and later feeds continue',
+  async () => {
+    const tango = await logs.open();
+    const quiet = await tango.register<number>('quiet');
+    await quiet.set(0);
+    const behind = tango.changes({ objects: ['quiet'] })[Symbol.asyncIterator]();
+    await othersAndTrim(tango);
+    await tango.log.reconfigure({ sequencer: 'replace' });
+    const feed = tango.changes({ objects: ['quiet'] })[Symbol.asyncIterator]();
+    await othersAndTrim(tango);
+    await quiet.set(1);
+    assert.equal((await next(feed)).updates[0].operation, { set: 1 });
+    assert.is(await codeOf(() => next(behind)), 'ERR_TRIMMED');
+  },
+);
 
 for (const isEarly of [false, true]) {
   const where = isEarly ? 'beyond the tail' : 'at the tail';

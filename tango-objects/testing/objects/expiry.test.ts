@@ -67,31 +67,34 @@ class Opened extends TangoMap {
   }
 }
 
-inEachMap('every read deletes expired entries, and setting the clock back revives none', ({ map, same }) => {
-  const key = ['a', 1];
-  const reads = [
-    () => map.get(key),
-    () => map.has(key),
-    () => map.versionOf(key),
-    () => map.expiresAt(key),
-    () => map.getMany([key])[0],
-    () => map.find('value', 1)[0],
-    () => [...map][0],
-    () => [...map.keys()][0],
-    () => [...map.values()][0],
-    () => [...map.range({ index: 'value' })][0],
-  ];
-  for (const read of reads) {
-    same.setSync(key, 1, TTL);
-    now += 99;
-    assert.ok(read(), String(read));
-    now += 1;
-    assert.equal([map.size, map.count({ index: 'value' })], [1, 1]);
-    assert.not.ok(read(), String(read));
-    now -= 100;
-    assert.equal([map.size, same.has(key)], [0, false], String(read));
-  }
-});
+inEachMap(
+  'every read deletes expired entries, and setting the clock back revives none',
+  ({ map, same }) => {
+    const key = ['a', 1];
+    const reads = [
+      () => map.get(key),
+      () => map.has(key),
+      () => map.versionOf(key),
+      () => map.expiresAt(key),
+      () => map.getMany([key])[0],
+      () => map.find('value', 1)[0],
+      () => [...map][0],
+      () => [...map.keys()][0],
+      () => [...map.values()][0],
+      () => [...map.range({ index: 'value' })][0],
+    ];
+    for (const read of reads) {
+      same.setSync(key, 1, TTL);
+      now += 99;
+      assert.ok(read(), String(read));
+      now += 1;
+      assert.equal([map.size, map.count({ index: 'value' })], [1, 1]);
+      assert.not.ok(read(), String(read));
+      now -= 100;
+      assert.equal([map.size, same.has(key)], [0, false], String(read));
+    }
+  },
+);
 
 inEachMap('set replaces or removes the deadline, and update keeps it', async ({ map }) => {
   const count = () => map.update('a', (n = 0) => Number(n) + 1, TTL);
@@ -157,7 +160,7 @@ inEachMap('a renewal that comes first in the log wins', async ({ tango, map, sam
   assert.equal((await changesOf(tango, kind)).slice(1), [{ touch: 'a', expiresAt: now + 99 }]);
 });
 
-expiry('apply() expires an entry only with that deadline which the operation names', async () => {
+expiry('apply() expires an entry only if its deadline matches', async () => {
   const map = await (await logs.open()).object(Opened, 'm');
   const sets = [map.set('a', 1, TTL), map.set('b', 1, TTL)];
   await Promise.all([...sets, map.expire('a', now + 99), map.expire('b', now + 100)]);
@@ -174,26 +177,29 @@ inEachMap('the clock is frozen during a transaction', ({ tango, map }) => {
   assert.equal(seen, [1, ['a', 'b'], now - 400]);
 });
 
-inEachMap('a transaction that saw an entry and one that saw it expired do not both commit', (world) => {
-  const { tango, other, map, same } = world;
-  const cases: [count: number, read: () => unknown][] = [
-    [1, () => same.get(0)],
-    [3, () => [...same]],
-    [1100, () => same.keys().next()],
-  ];
-  for (const [count, read] of cases) {
-    fill(tango, map, count);
-    const seen: boolean[] = [];
-    tango.transactSync(() => {
-      if (seen.push(map.has(count - 1)) > 1) return;
-      map.setSync('seen', 1);
-      now += 100;
-      other.transactSync(read);
-    });
-    assert.equal(seen, [true, false], String(read));
-    map.clearSync();
-  }
-});
+inEachMap(
+  'a transaction that saw an entry and one that saw it expired do not both commit',
+  (world) => {
+    const { tango, other, map, same } = world;
+    const cases: [count: number, read: () => unknown][] = [
+      [1, () => same.get(0)],
+      [3, () => [...same]],
+      [1100, () => same.keys().next()],
+    ];
+    for (const [count, read] of cases) {
+      fill(tango, map, count);
+      const seen: boolean[] = [];
+      tango.transactSync(() => {
+        if (seen.push(map.has(count - 1)) > 1) return;
+        map.setSync('seen', 1);
+        now += 100;
+        other.transactSync(read);
+      });
+      assert.equal(seen, [true, false], String(read));
+      map.clearSync();
+    }
+  },
+);
 
 inEachMap('a read-only transaction hides expired entries and changes nothing', ({ tango, map }) => {
   map.setSync('a', 1, TTL);
@@ -202,36 +208,45 @@ inEachMap('a read-only transaction hides expired entries and changes nothing', (
   assert.equal([seen, map.size], [[undefined, []], 1]);
 });
 
-inEachMap('a commit deletes the expired entries that a nested transaction found', ({ tango, map }) => {
-  fill(tango, map, 2);
-  now += 100;
-  tango.transactSync(() => {
-    tango.transactSync(() => map.get(0), { readOnly: true });
-    assert.throws(() => map.updateSync(1, () => JSON.parse('')));
-  });
-  assert.is(map.size, 0);
-});
+inEachMap(
+  'a commit deletes the expired entries that a nested transaction found',
+  ({ tango, map }) => {
+    fill(tango, map, 2);
+    now += 100;
+    tango.transactSync(() => {
+      tango.transactSync(() => map.get(0), { readOnly: true });
+      assert.throws(() => map.updateSync(1, () => JSON.parse('')));
+    });
+    assert.is(map.size, 0);
+  },
+);
 
-inEachMap('feeds report each expiry once, and history shows the entry until then', async (world) => {
-  const { tango, map, same, kind } = world;
-  const expiresAt = now + 100;
-  await map.set('a', 1, TTL);
-  await map.setIfAbsent('b', 2, TTL);
-  await map.setIfVersion('c', 3, undefined, TTL);
-  const position = await tango.sync();
-  now += 100;
-  assert.equal([...map, ...same, map.size], [0]);
-  assert.equal(await changesOf(tango, kind), [
-    { set: 'a', value: 1, expiresAt },
-    { set: 'b', value: 2, ifAbsent: true, expiresAt },
-    { set: 'c', value: 3, ifVersion: undefined, expiresAt },
-    ...['a', 'b', 'c'].map((key) => ({ delete: key, expired: true })),
-  ]);
-  const past = await openMap(await tango.at(position), kind);
-  assert.equal([past.get('a'), past.expiresAt('a'), [...past.values()]], [1, expiresAt, [1, 2, 3]]);
-  assert.is(await codeOf(() => past.touch('a', 1)), 'ERR_UNSUPPORTED');
-  assert.is((await openMap(await tango.at(await tango.sync()), kind)).size, 0);
-});
+inEachMap(
+  'feeds report each expiry once, and history shows the entry until then',
+  async (world) => {
+    const { tango, map, same, kind } = world;
+    const expiresAt = now + 100;
+    await map.set('a', 1, TTL);
+    await map.setIfAbsent('b', 2, TTL);
+    await map.setIfVersion('c', 3, undefined, TTL);
+    const position = await tango.sync();
+    now += 100;
+    assert.equal([...map, ...same, map.size], [0]);
+    assert.equal(await changesOf(tango, kind), [
+      { set: 'a', value: 1, expiresAt },
+      { set: 'b', value: 2, ifAbsent: true, expiresAt },
+      { set: 'c', value: 3, ifVersion: undefined, expiresAt },
+      ...['a', 'b', 'c'].map((key) => ({ delete: key, expired: true })),
+    ]);
+    const past = await openMap(await tango.at(position), kind);
+    assert.equal(
+      [past.get('a'), past.expiresAt('a'), [...past.values()]],
+      [1, expiresAt, [1, 2, 3]],
+    );
+    assert.is(await codeOf(() => past.touch('a', 1)), 'ERR_UNSUPPORTED');
+    assert.is((await openMap(await tango.at(await tango.sync()), kind)).size, 0);
+  },
+);
 
 expiry('checkpoints include deadlines, even for relocated values', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20, entryBytesMax: 2 ** 14 });
@@ -261,19 +276,22 @@ expiry('an idle thread sweeps, in slices, the entries that an exited thread set'
   for (const map of maps) assert.equal([map.size, map.get(7)], [1, 7]);
 });
 
-expiry('a thread yields to another sweeping thread, and takes over if that thread stops', async () => {
-  const tango = await logs.open();
-  const map = await tango.object(Opened, 'm');
-  const same = await (await logs.attach(tango)).object(Opened, 'm');
-  fill(tango, map, 600);
-  now += 100;
-  const swept = [map, same, map, same, same, map].map((one) => {
-    const before = one.size;
-    void one.sweep();
-    return one.size < before;
-  });
-  assert.equal(swept, [true, false, true, false, true, false]);
-});
+expiry(
+  'a thread yields to another sweeping thread, and takes over if that thread stops',
+  async () => {
+    const tango = await logs.open();
+    const map = await tango.object(Opened, 'm');
+    const same = await (await logs.attach(tango)).object(Opened, 'm');
+    fill(tango, map, 600);
+    now += 100;
+    const swept = [map, same, map, same, same, map].map((one) => {
+      const before = one.size;
+      void one.sweep();
+      return one.size < before;
+    });
+    assert.equal(swept, [true, false, true, false, true, false]);
+  },
+);
 
 expiry('an expiry does not hide a lost session from the application', async () => {
   const tango = await logs.open();
@@ -291,26 +309,29 @@ expiry('an expiry does not hide a lost session from the application', async () =
   assert.is(await codeOf(() => map.setSync('b', 1)), 'ERR_SESSION_EXPIRED');
 });
 
-expiry('ranks count expired entries, but offsets, limits and neighbour lookups do not', async () => {
-  const map = await (await logs.open()).sortedMap<number, number>('m');
-  const cases: [() => unknown, unknown][] = [
-    [() => [map.rank(4), map.count({ lt: 4 })], [4, 4]],
-    [
-      () => [map.first(), map.last(), map.floor(4), map.ceiling(6)].map((one) => one?.[0]),
-      [1, 7, 3, 7],
-    ],
-    [() => [...map.range({ offset: 2, limit: 1 }), map.size], [[5, 5], 6]],
-    [
-      () => [map.clearSync({ reverse: true, offset: 1, limit: 2 }), ...map.keys()],
-      [undefined, 1, 7],
-    ],
-  ];
-  for (const [read, expected] of cases) {
-    for (let key = 0; key < 9; key++) map.setSync(key, key, key % 2 === 0 ? TTL : {});
-    now += 100;
-    assert.equal(read(), expected, String(read));
-  }
-});
+expiry(
+  'ranks count expired entries, but offsets, limits and neighbour lookups do not',
+  async () => {
+    const map = await (await logs.open()).sortedMap<number, number>('m');
+    const cases: [() => unknown, unknown][] = [
+      [() => [map.rank(4), map.count({ lt: 4 })], [4, 4]],
+      [
+        () => [map.first(), map.last(), map.floor(4), map.ceiling(6)].map((one) => one?.[0]),
+        [1, 7, 3, 7],
+      ],
+      [() => [...map.range({ offset: 2, limit: 1 }), map.size], [[5, 5], 6]],
+      [
+        () => [map.clearSync({ reverse: true, offset: 1, limit: 2 }), ...map.keys()],
+        [undefined, 1, 7],
+      ],
+    ];
+    for (const [read, expected] of cases) {
+      for (let key = 0; key < 9; key++) map.setSync(key, key, key % 2 === 0 ? TTL : {});
+      now += 100;
+      assert.equal(read(), expected, String(read));
+    }
+  },
+);
 
 inEachMap('rejects an invalid TTL before appending anything', async ({ tango, map }) => {
   const tail = tango.log.tailSync();
@@ -345,22 +366,25 @@ inLongRun(expiry)(
   },
 );
 
-inLongRun(expiry)('a deadline costs only a few bytes, and a backlog of expired entries is never visible', async () => {
-  const COUNT = 50_000;
-  const tango = await logs.open({ logBytes: 2 ** 28 });
-  for (const kind of ['map', 'sorted map'] as const) {
-    const map = await openMap(tango, kind, {});
-    const [plain, expiring] = [{}, TTL].map((options) => {
-      for (let key = 0; key < COUNT; key++) map.setSync(key, key, options);
-      return heapBytes();
-    });
-    assert.ok(expiring - plain < 16 * COUNT, `${kind}: ${(expiring - plain) / COUNT} bytes more`);
-    now += 100;
-    assert.equal([...map, map.get(COUNT - 1)], [undefined]);
-    assert.ok(map.size > COUNT - 2000, 'a read leaves the backlog to the sweep');
-    await until('the backlog is worked off', () => map.size === 0);
-  }
-});
+inLongRun(expiry)(
+  'a deadline costs only a few bytes, and a backlog of expired entries is never visible',
+  async () => {
+    const COUNT = 50_000;
+    const tango = await logs.open({ logBytes: 2 ** 28 });
+    for (const kind of ['map', 'sorted map'] as const) {
+      const map = await openMap(tango, kind, {});
+      const [plain, expiring] = [{}, TTL].map((options) => {
+        for (let key = 0; key < COUNT; key++) map.setSync(key, key, options);
+        return heapBytes();
+      });
+      assert.ok(expiring - plain < 16 * COUNT, `${kind}: ${(expiring - plain) / COUNT} bytes more`);
+      now += 100;
+      assert.equal([...map, map.get(COUNT - 1)], [undefined]);
+      assert.ok(map.size > COUNT - 2000, 'a read leaves the backlog to the sweep');
+      await until('the backlog is swept', () => map.size === 0);
+    }
+  },
+);
 
 expiry('the sweep uses smaller slices if a full slice exceeds the transaction limit', async () => {
   const map = await (await logs.open({ entryBytesMax: 128 })).map('small');

@@ -140,30 +140,27 @@ types(
   },
 );
 
-types(
-  'rejects a map subclass that overrides checkpoint(), which is never called',
-  async () => {
-    class Wrong extends TangoMap<string, number> {
-      static override readonly typeName: string = 'wrong';
+types('rejects a map subclass that overrides checkpoint(), which is never called', async () => {
+  class Wrong extends TangoMap<string, number> {
+    static override readonly typeName: string = 'wrong';
 
-      protected override checkpoint(): unknown {
-        return [super.checkpoint(), 'more'];
-      }
+    protected override checkpoint(): unknown {
+      return [super.checkpoint(), 'more'];
     }
-    class Right extends TangoMap<string, number> {
-      static override readonly typeName: string = 'right';
+  }
+  class Right extends TangoMap<string, number> {
+    static override readonly typeName: string = 'right';
 
-      twice(key: string): number {
-        return 2 * (this.get(key) ?? 0);
-      }
+    twice(key: string): number {
+      return 2 * (this.get(key) ?? 0);
     }
-    const tango = await logs.open();
-    assert.is(await codeOf(() => tango.object(Wrong, 'm')), 'ERR_UNSUPPORTED');
-    const map = await tango.object(Right, 'm');
-    await map.set('a', 4);
-    assert.is(map.twice('a'), 8);
-  },
-);
+  }
+  const tango = await logs.open();
+  assert.is(await codeOf(() => tango.object(Wrong, 'm')), 'ERR_UNSUPPORTED');
+  const map = await tango.object(Right, 'm');
+  await map.set('a', 4);
+  assert.is(map.twice('a'), 8);
+});
 
 types('opening an object inside a transaction fails the transaction', async () => {
   const tango = await logs.open();
@@ -254,24 +251,27 @@ types('a call made inside apply() plays no change again', async () => {
   assert.equal(object.lines, ['a', 'b']);
 });
 
-types('a call that is rejected inside apply() does not affect the results of other calls', async () => {
-  const tango = await logs.open();
-  const other = await logs.attach(tango);
-  const object = await tango.object(Telling, 'telling');
-  const theirs = await other.object(Telling, 'telling');
-  const within: Promise<string>[] = [];
-  // The other client's first change is played when a call is made, and its second when the calls are sent.
-  const results = ['first', 'second'].map((own) => {
+types(
+  'a call that is rejected inside apply() does not affect the results of other calls',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const object = await tango.object(Telling, 'telling');
+    const theirs = await other.object(Telling, 'telling');
+    const within: Promise<string>[] = [];
+    // The other client's first change is played when a call is made, and its second when the calls are sent.
+    const results = ['first', 'second'].map((own) => {
+      Telling.told = () => {};
+      theirs.addSync('theirs');
+      Telling.told = (line) => {
+        if (line === 'theirs') within.push(codeOf(() => object.add('within')));
+      };
+      return object.add(own);
+    });
+    assert.equal(await Promise.all(results), ['first is there', 'second is there']);
     Telling.told = () => {};
-    theirs.addSync('theirs');
-    Telling.told = (line) => {
-      if (line === 'theirs') within.push(codeOf(() => object.add('within')));
-    };
-    return object.add(own);
-  });
-  assert.equal(await Promise.all(results), ['first is there', 'second is there']);
-  Telling.told = () => {};
-  assert.equal(await Promise.all(within), ['ERR_UNSUPPORTED', 'ERR_UNSUPPORTED']);
-});
+    assert.equal(await Promise.all(within), ['ERR_UNSUPPORTED', 'ERR_UNSUPPORTED']);
+  },
+);
 
 types.run();

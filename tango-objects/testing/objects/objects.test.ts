@@ -376,20 +376,17 @@ objects(
   },
 );
 
-objects(
-  'async changes in a transaction resolve and are sent with the commit',
-  async () => {
-    const { tango, map } = await twoMaps();
-    const counter = await tango.counter('c');
-    let result: Promise<number> | undefined;
-    tango.transactSync(() => {
-      void map.set('x', 1);
-      result = counter.add(2);
-    });
-    assert.is(await result, 2);
-    assert.is(map.get('x'), 1);
-  },
-);
+objects('async changes in a transaction resolve and are sent with the commit', async () => {
+  const { tango, map } = await twoMaps();
+  const counter = await tango.counter('c');
+  let result: Promise<number> | undefined;
+  tango.transactSync(() => {
+    void map.set('x', 1);
+    result = counter.add(2);
+  });
+  assert.is(await result, 2);
+  assert.is(map.get('x'), 1);
+});
 
 objects('a nested transaction is part of the outer transaction', async () => {
   const { tango, map, same } = await twoMaps();
@@ -416,30 +413,33 @@ objects('a nested transaction is part of the outer transaction', async () => {
   );
 });
 
-objects('rejects a transaction that exhausts its retries, is async or has invalid options', async () => {
-  const { tango, map, same } = await twoMaps();
-  let runs = 0;
-  const body = (): void => {
-    map.get('x');
-    same.setSync('x', runs++);
-    map.setSync('y', 1);
-  };
-  assert.is(await codeOf(() => tango.transactSync(body, { retries: 3 })), 'ERR_CONFLICT');
-  assert.is(runs, 4);
-  assert.is(map.has('y'), false);
-  assert.is(await codeOf(() => tango.transact(body, { retries: 0 })), 'ERR_CONFLICT');
-  const awaits = async (): Promise<void> => map.setSync('y', 1);
-  assert.is(await codeOf(() => tango.transact(awaits)), 'ERR_ASYNC_TRANSACTION');
-  assert.is(await codeOf(() => tango.transactSync(awaits)), 'ERR_ASYNC_TRANSACTION');
-  assert.is(map.has('y'), false);
-  const signal = AbortSignal.abort();
-  assert.is(await codeOf(() => tango.transact(() => 1, { signal })), 'ERR_ABORTED');
-  for (const options of [{ retries: -1 }, { retry: 1 }, { stale: 1 }, { readOnly: 'yes' }]) {
-    const code = await codeOf(() => tango.transact(() => 1, options as object));
-    assert.is(code, 'ERR_INVALID_ARGUMENT', JSON.stringify(options));
-  }
-  assert.is(await codeOf(() => tango.transact(5 as never)), 'ERR_INVALID_ARGUMENT');
-});
+objects(
+  'rejects a transaction that exhausts its retries, is async or has invalid options',
+  async () => {
+    const { tango, map, same } = await twoMaps();
+    let runs = 0;
+    const body = (): void => {
+      map.get('x');
+      same.setSync('x', runs++);
+      map.setSync('y', 1);
+    };
+    assert.is(await codeOf(() => tango.transactSync(body, { retries: 3 })), 'ERR_CONFLICT');
+    assert.is(runs, 4);
+    assert.is(map.has('y'), false);
+    assert.is(await codeOf(() => tango.transact(body, { retries: 0 })), 'ERR_CONFLICT');
+    const awaits = async (): Promise<void> => map.setSync('y', 1);
+    assert.is(await codeOf(() => tango.transact(awaits)), 'ERR_ASYNC_TRANSACTION');
+    assert.is(await codeOf(() => tango.transactSync(awaits)), 'ERR_ASYNC_TRANSACTION');
+    assert.is(map.has('y'), false);
+    const signal = AbortSignal.abort();
+    assert.is(await codeOf(() => tango.transact(() => 1, { signal })), 'ERR_ABORTED');
+    for (const options of [{ retries: -1 }, { retry: 1 }, { stale: 1 }, { readOnly: 'yes' }]) {
+      const code = await codeOf(() => tango.transact(() => 1, options as object));
+      assert.is(code, 'ERR_INVALID_ARGUMENT', JSON.stringify(options));
+    }
+    assert.is(await codeOf(() => tango.transact(5 as never)), 'ERR_INVALID_ARGUMENT');
+  },
+);
 
 objects('rejects too many objects or too many bytes before appending anything', async () => {
   const tango = await logs.open({ entryBytesMax: 4096 });
@@ -488,18 +488,21 @@ objects("application entries in an object's stream are not applied to the object
   assert.is(same.versionOf('x'), entry.position);
 });
 
-objects('live views survive a trim without a checkpoint, but new views get ERR_TRIMMED', async () => {
-  const { tango, map, same } = await twoMaps({ holeFillMs: 20 });
-  map.setSync('x', 1);
-  assert.is(map.get('x'), 1);
-  await tango.log.trimPrefix(tango.log.tailSync());
-  assert.is(map.get('x'), 1, 'what a view has, it has');
-  same.setSync('y', 1);
-  assert.is(map.get('y'), 1);
-  assert.is(await codeOf(() => tango.counter('late')), 'none', 'nothing of it was trimmed');
-  const third = await logs.attach(tango);
-  assert.is(await codeOf(() => third.map('map')), 'ERR_TRIMMED');
-});
+objects(
+  'live views survive a trim without a checkpoint, but new views get ERR_TRIMMED',
+  async () => {
+    const { tango, map, same } = await twoMaps({ holeFillMs: 20 });
+    map.setSync('x', 1);
+    assert.is(map.get('x'), 1);
+    await tango.log.trimPrefix(tango.log.tailSync());
+    assert.is(map.get('x'), 1, 'what a view has, it has');
+    same.setSync('y', 1);
+    assert.is(map.get('y'), 1);
+    assert.is(await codeOf(() => tango.counter('late')), 'none', 'nothing of it was trimmed');
+    const third = await logs.attach(tango);
+    assert.is(await codeOf(() => third.map('map')), 'ERR_TRIMMED');
+  },
+);
 
 class Ledger extends TangoObject<number | 'fail' | 'promise'> {
   #sum = 0;

@@ -123,17 +123,20 @@ ranges('clearing a range is one change and updates the indexes', async () => {
   assert.equal(await changesOf(tango, 'm', from), [{ clearRange: { gt: 1, lt: 298 } }]);
 });
 
-ranges('an index rejects range queries while it contains an unordered value or an error', async () => {
-  const indexes = { tag: { each: (tags: unknown) => tags as unknown[] } };
-  const map = await (await logs.open()).map('m', { indexes });
-  await Promise.all([map.set(1, new Set(['x', ['y'], undefined])), map.set(2, null)]);
-  for (const bad of [[{}], 'text', 5]) {
-    assert.equal(keysOf(map.range({ index: 'tag' })), [1, 1]);
-    await map.set(3, bad);
-    assert.throws(() => map.count({ index: 'tag' }), /index=tag, key=3/);
-    await map.delete(3);
-  }
-});
+ranges(
+  'an index rejects range queries while it contains an unordered value or an error',
+  async () => {
+    const indexes = { tag: { each: (tags: unknown) => tags as unknown[] } };
+    const map = await (await logs.open()).map('m', { indexes });
+    await Promise.all([map.set(1, new Set(['x', ['y'], undefined])), map.set(2, null)]);
+    for (const bad of [[{}], 'text', 5]) {
+      assert.equal(keysOf(map.range({ index: 'tag' })), [1, 1]);
+      await map.set(3, bad);
+      assert.throws(() => map.count({ index: 'tag' }), /index=tag, key=3/);
+      await map.delete(3);
+    }
+  },
+);
 
 ranges('rejects invalid options and clears nothing', async () => {
   const tango = await logs.open();

@@ -155,14 +155,11 @@ for (const [type, operations, states] of LATER) {
   });
 }
 
-unknown(
-  'a map rejects the operations of other kinds of map, and unknown range options',
-  () => {
-    assert.ok(isUnknown(failureAfter(TangoMap, [11, { gte: 1 }, 0])));
-    assert.ok(isUnknown(failureAfter(TangoSortedMap, [5, 'k', 1, 0, 0, 0])));
-    assert.ok(isUnknown(failureAfter(TangoSortedMap, [11, { step: 2 }, 0])));
-  },
-);
+unknown('a map rejects the operations of other kinds of map, and unknown range options', () => {
+  assert.ok(isUnknown(failureAfter(TangoMap, [11, { gte: 1 }, 0])));
+  assert.ok(isUnknown(failureAfter(TangoSortedMap, [5, 'k', 1, 0, 0, 0])));
+  assert.ok(isUnknown(failureAfter(TangoSortedMap, [11, { step: 2 }, 0])));
+});
 
 unknown('rejects unknown kinds of records, checkpoint records, states and values', () => {
   assert.throws(() => decodeRecord(Uint8Array.of(99), 7), isUnknown);
@@ -221,12 +218,15 @@ for (const isOpen of [true, false]) {
   });
 }
 
-unknown('an unknown directory operation prevents opening objects and writing checkpoints', async () => {
-  const tango = await logs.open();
-  await tango.map('map');
-  logs.add(await attachScripted(tango.handle)).write(updateOf(DIRECTORY_ID, { rename: 'map' }));
-  assert.is(await codeOf(() => tango.map('other')), 'ERR_UNSUPPORTED');
-  assert.is(await codeOf(() => tango.checkpoint()), 'ERR_UNSUPPORTED');
-});
+unknown(
+  'an unknown directory operation prevents opening objects and writing checkpoints',
+  async () => {
+    const tango = await logs.open();
+    await tango.map('map');
+    logs.add(await attachScripted(tango.handle)).write(updateOf(DIRECTORY_ID, { rename: 'map' }));
+    assert.is(await codeOf(() => tango.map('other')), 'ERR_UNSUPPORTED');
+    assert.is(await codeOf(() => tango.checkpoint()), 'ERR_UNSUPPORTED');
+  },
+);
 
 unknown.run();

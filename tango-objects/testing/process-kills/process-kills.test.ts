@@ -156,28 +156,31 @@ function rest(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-kills('killed processes lose no acknowledged change and leave no change that was never made', async () => {
-  let acknowledged = 0;
-  // On a busy machine, the first processes may be killed before they have done anything.
-  const isOver = (killed: number): boolean => killed >= KILLS && acknowledged > 0;
-  for (let killed = 0, seed = SEED; !isOver(killed); killed += KILLS_IN_A_ROW, seed++) {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-kills-'));
-    const history = new History(seed, directory);
-    try {
-      await history.run(Math.min(KILLS_IN_A_ROW, Math.max(1, KILLS - killed)));
-      acknowledged += history.changes.acknowledged;
-    } catch (error) {
-      const again = `repeat: SEED=${seed} KILLS=${KILLS_IN_A_ROW} node ${process.argv[1]}`;
-      throw new Error(`${(error as Error).message}\n${again}`, { cause: error });
+kills(
+  'killed processes lose no acknowledged change and leave no change that was never made',
+  async () => {
+    let acknowledged = 0;
+    // On a busy machine, the first processes may be killed before they have done anything.
+    const isOver = (killed: number): boolean => killed >= KILLS && acknowledged > 0;
+    for (let killed = 0, seed = SEED; !isOver(killed); killed += KILLS_IN_A_ROW, seed++) {
+      const directory = mkdtempSync(join(tmpdir(), 'tangolog-kills-'));
+      const history = new History(seed, directory);
+      try {
+        await history.run(Math.min(KILLS_IN_A_ROW, Math.max(1, KILLS - killed)));
+        acknowledged += history.changes.acknowledged;
+      } catch (error) {
+        const again = `repeat: SEED=${seed} KILLS=${KILLS_IN_A_ROW} node ${process.argv[1]}`;
+        throw new Error(`${(error as Error).message}\n${again}`, { cause: error });
+      }
+      rmSync(directory, { recursive: true });
+      const { landed, trimMark } = history.changes;
+      const text = `${history.changes.acknowledged} acknowledged, ${landed} landed`;
+      if (IS_LONG) console.log(`  seed ${seed}: ${text}, trimmed below ${trimMark}`);
     }
-    rmSync(directory, { recursive: true });
-    const { landed, trimMark } = history.changes;
-    const text = `${history.changes.acknowledged} acknowledged, ${landed} landed`;
-    if (IS_LONG) console.log(`  seed ${seed}: ${text}, trimmed below ${trimMark}`);
-  }
-  if (IS_LONG)
-    console.log(`  opened in ${timesOf('openMs')}, the store read in ${timesOf('readMs')}`);
-});
+    if (IS_LONG)
+      console.log(`  opened in ${timesOf('openMs')}, the store read in ${timesOf('readMs')}`);
+  },
+);
 
 function timesOf(what: 'openMs' | 'readMs'): string {
   const times = openings.map((found) => found[what]).sort((a, b) => a - b);

@@ -34,50 +34,56 @@ const endingOwner = suite('an owner that ends');
 
 for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;
-  endingOwner(`an owner that exits by ${ending} ends a ${call} loop in another thread, ${where}`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
-    const workers: Worker[] = [];
-    const start = (workerData: EndingData): Worker => {
-      workers.push(new Worker(ENTRY, { workerData }));
-      return workers[workers.length - 1];
-    };
-    try {
-      const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
-      const owner = start({ options });
-      const [handle] = await once(owner, 'message');
-      const blocked = start({ handle, call });
-      await once(blocked, 'message');
-      const reported = once(blocked, 'message');
-      owner.on('error', () => {});
-      if (ending === 'terminate') await owner.terminate();
-      else owner.postMessage(ending);
-      const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
-      assert.equal(codes, Array(4).fill('ERR_CLOSED'));
-    } finally {
-      await Promise.all(workers.map((worker) => worker.terminate()));
-      rmSync(directory, { recursive: true });
-    }
-  });
+  endingOwner(
+    `an owner that exits by ${ending} ends a ${call} loop in another thread, ${where}`,
+    async () => {
+      const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+      const workers: Worker[] = [];
+      const start = (workerData: EndingData): Worker => {
+        workers.push(new Worker(ENTRY, { workerData }));
+        return workers[workers.length - 1];
+      };
+      try {
+        const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
+        const owner = start({ options });
+        const [handle] = await once(owner, 'message');
+        const blocked = start({ handle, call });
+        await once(blocked, 'message');
+        const reported = once(blocked, 'message');
+        owner.on('error', () => {});
+        if (ending === 'terminate') await owner.terminate();
+        else owner.postMessage(ending);
+        const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
+        assert.equal(codes, Array(4).fill('ERR_CLOSED'));
+      } finally {
+        await Promise.all(workers.map((worker) => worker.terminate()));
+        rmSync(directory, { recursive: true });
+      }
+    },
+  );
 }
 
 // Node reports a closed socket in steps, and a call may block between any two of them.
-endingOwner("an owner's exit ends a blocking call regardless of its thread's last event-loop tick", async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
-  const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
-  const [handle] = await once(owner, 'message');
-  const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
-  try {
-    const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
-    const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
-    await owner.terminate();
-    for (const [gate] of gates) gate[0] = 1;
-    const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
-    assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
-  } finally {
-    await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
-    rmSync(directory, { recursive: true });
-  }
-});
+endingOwner(
+  "an owner's exit ends a blocking call regardless of its thread's last event-loop tick",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+    const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
+    const [handle] = await once(owner, 'message');
+    const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
+    try {
+      const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
+      const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
+      await owner.terminate();
+      for (const [gate] of gates) gate[0] = 1;
+      const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
+      assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
+    } finally {
+      await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
 
 endingOwner('closing the owner aborts the signals of locks that other threads hold', async () => {
   const tango = await open({ logBytes: 2 ** 20 });

@@ -124,37 +124,43 @@ expired('changes made before the thread could know of the loss are rejected too'
   await map.set('c', 1);
 });
 
-expired('a transaction called before the loss is rejected, even if its function runs afterwards', async () => {
-  const { tango, expire } = await opened({ link: 'mailbox' });
-  const map = await tango.map<string, number>('map');
-  await (await tango.lock('l')).acquire();
-  void map.set('a', 1).catch(() => {});
-  const late = tango.transact(() => map.setSync('b', 1));
-  expire();
-  assert.is(await codeOf(() => late), 'ERR_SESSION_EXPIRED');
-  assert.is(map.has('b'), false);
-});
+expired(
+  'a transaction called before the loss is rejected, even if its function runs afterwards',
+  async () => {
+    const { tango, expire } = await opened({ link: 'mailbox' });
+    const map = await tango.map<string, number>('map');
+    await (await tango.lock('l')).acquire();
+    void map.set('a', 1).catch(() => {});
+    const late = tango.transact(() => map.setSync('b', 1));
+    expire();
+    assert.is(await codeOf(() => late), 'ERR_SESSION_EXPIRED');
+    assert.is(map.has('b'), false);
+  },
+);
 
-expired('locks and nodes acquired after the loss belong to the next session and survive', async () => {
-  const { tango, expire } = await opened({ sessionTimeoutMs: 200 });
-  const other = await logs.attach(tango);
-  const [one, two] = [await tango.lock('one'), await tango.lock('two')];
-  const nodes = await tango.namespace('nodes');
-  const seen = await other.lock('one');
-  await one.acquire();
-  nodes.createSync('/e', 1, { ephemeral: true });
-  expire();
-  assert.is(await codeOf(() => two.acquire()), 'ERR_SESSION_EXPIRED');
-  const hold = await two.acquire();
-  nodes.createSync('/f', 1, { ephemeral: true });
-  const free = async (): Promise<void> => {
-    while (seen.holder !== undefined) await beats(other);
-  };
-  await within(LATEST_MS, 'others say in the log what has ended', free());
-  await beats(tango);
-  assert.ok(hold.isHeld);
-  assert.equal(nodes.children('/'), ['f']);
-});
+expired(
+  'locks and nodes acquired after the loss belong to the next session and survive',
+  async () => {
+    const { tango, expire } = await opened({ sessionTimeoutMs: 200 });
+    const other = await logs.attach(tango);
+    const [one, two] = [await tango.lock('one'), await tango.lock('two')];
+    const nodes = await tango.namespace('nodes');
+    const seen = await other.lock('one');
+    await one.acquire();
+    nodes.createSync('/e', 1, { ephemeral: true });
+    expire();
+    assert.is(await codeOf(() => two.acquire()), 'ERR_SESSION_EXPIRED');
+    const hold = await two.acquire();
+    nodes.createSync('/f', 1, { ephemeral: true });
+    const free = async (): Promise<void> => {
+      while (seen.holder !== undefined) await beats(other);
+    };
+    await within(LATEST_MS, 'others say in the log what has ended', free());
+    await beats(tango);
+    assert.ok(hold.isHeld);
+    assert.equal(nodes.children('/'), ['f']);
+  },
+);
 
 expired('a lock request from a session that has just ended is retried', async () => {
   const tango = await logs.open({ sessionTimeoutMs: 200 });

@@ -146,44 +146,50 @@ stress('counts conflicts among contended transactions that write', () => {
   assert.equal(contentionOf(records), { ended: 2, aborted: 1 });
 });
 
-stress('detects a stale register read, and allows either outcome for the write of a dead thread', () => {
-  const call = (input: RegisterInput): Partial<ClientRecord> => ({
-    input: { object: 'register', sync: true, input },
-  });
-  const set = { ...RECORD, ...call({ type: 'set', value: 5 }) };
-  const get = { ...RECORD, ...call({ type: 'get' }), call: 30, return: 40 };
-  assert.equal(wrongOperations([set, { ...get, output: 5 }]), []);
-  assert.match(wrongOperations([set, get]).join(), /^register, violation: not linearizable/);
-  const killed: ClientRecord = { ...set, outcome: 'unknown', return: Infinity };
-  for (const output of [5, undefined])
-    assert.equal(wrongOperations([killed, { ...get, output }]), []);
-  const failed: ClientRecord = { ...set, outcome: 'fail' };
-  assert.equal(wrongOperations([failed, { ...get, output: 5 }]).length, 1);
-});
+stress(
+  'detects a stale register read, and allows either outcome for the write of a dead thread',
+  () => {
+    const call = (input: RegisterInput): Partial<ClientRecord> => ({
+      input: { object: 'register', sync: true, input },
+    });
+    const set = { ...RECORD, ...call({ type: 'set', value: 5 }) };
+    const get = { ...RECORD, ...call({ type: 'get' }), call: 30, return: 40 };
+    assert.equal(wrongOperations([set, { ...get, output: 5 }]), []);
+    assert.match(wrongOperations([set, get]).join(), /^register, violation: not linearizable/);
+    const killed: ClientRecord = { ...set, outcome: 'unknown', return: Infinity };
+    for (const output of [5, undefined])
+      assert.equal(wrongOperations([killed, { ...get, output }]), []);
+    const failed: ClientRecord = { ...set, outcome: 'fail' };
+    assert.equal(wrongOperations([failed, { ...get, output: 5 }]).length, 1);
+  },
+);
 
-stress('a journal reports the in-flight operations of a dead thread and accepts a successor', () => {
-  const buffer = allocateJournal();
-  const reader = new JournalReader(buffer);
-  let time = 0;
-  const now = () => ++time;
-  const writer = new JournalWriter(buffer, now);
-  const first = writer.begin('first');
-  writer.begin('second');
-  assert.ok(writer.end(first, now(), 'ok', [1]));
-  assert.equal(reader.collect(), [
-    { call: 1, input: 'first', return: 3, outcome: 'ok', output: [1] },
-  ]);
-  assert.equal(reader.open(), [{ call: 2, input: 'second' }]);
-  const open = { call: 2, input: 'second', return: Infinity, outcome: 'unknown' };
-  assert.equal(reader.collectDead(), [open]);
-  const successor = new JournalWriter(buffer, now);
-  const long = 'x'.repeat(100_000);
-  let begun = 0;
-  for (let number = successor.begin(long); number !== NO_ROOM; number = successor.begin(long))
-    begun++;
-  assert.ok(begun > 2, 'a journal has room for some');
-  assert.equal(reader.collectDead().length, begun);
-  assert.is.not(successor.begin(long), NO_ROOM);
-});
+stress(
+  'a journal reports the in-flight operations of a dead thread and accepts a successor',
+  () => {
+    const buffer = allocateJournal();
+    const reader = new JournalReader(buffer);
+    let time = 0;
+    const now = () => ++time;
+    const writer = new JournalWriter(buffer, now);
+    const first = writer.begin('first');
+    writer.begin('second');
+    assert.ok(writer.end(first, now(), 'ok', [1]));
+    assert.equal(reader.collect(), [
+      { call: 1, input: 'first', return: 3, outcome: 'ok', output: [1] },
+    ]);
+    assert.equal(reader.open(), [{ call: 2, input: 'second' }]);
+    const open = { call: 2, input: 'second', return: Infinity, outcome: 'unknown' };
+    assert.equal(reader.collectDead(), [open]);
+    const successor = new JournalWriter(buffer, now);
+    const long = 'x'.repeat(100_000);
+    let begun = 0;
+    for (let number = successor.begin(long); number !== NO_ROOM; number = successor.begin(long))
+      begun++;
+    assert.ok(begun > 2, 'a journal has room for some');
+    assert.equal(reader.collectDead().length, begun);
+    assert.is.not(successor.begin(long), NO_ROOM);
+  },
+);
 
 stress.run();

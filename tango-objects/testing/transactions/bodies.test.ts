@@ -147,39 +147,42 @@ function isOf(expected: Error): (error: unknown) => boolean {
   return (error) => error === expected;
 }
 
-bodies('the cost of rolling back a nested transaction depends only on its own changes', async () => {
-  const tango = await logs.open();
-  const { make } = Trials.prototype;
-  let made = 0;
-  Trials.prototype.make = function (...args) {
-    made++;
-    return make.apply(this, args);
-  };
-  try {
-    for (const [name, change] of Object.entries(await changesOf(tango))) {
-      const madeBy = [10, 200].map((others) => {
-        let before = 0;
-        const body = (): void => {
-          for (let i = 0; i < others; i++) change(i);
-          before = made;
-          const part = (): void => {
+bodies(
+  'the cost of rolling back a nested transaction depends only on its own changes',
+  async () => {
+    const tango = await logs.open();
+    const { make } = Trials.prototype;
+    let made = 0;
+    Trials.prototype.make = function (...args) {
+      made++;
+      return make.apply(this, args);
+    };
+    try {
+      for (const [name, change] of Object.entries(await changesOf(tango))) {
+        const madeBy = [10, 200].map((others) => {
+          let before = 0;
+          const body = (): void => {
+            for (let i = 0; i < others; i++) change(i);
+            before = made;
+            const part = (): void => {
+              change(others);
+              tango.transactSync(() => change(others + 1));
+              throw PART_FAILS;
+            };
+            assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
             change(others);
-            tango.transactSync(() => change(others + 1));
-            throw PART_FAILS;
+            throw BODY_FAILS;
           };
-          assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
-          change(others);
-          throw BODY_FAILS;
-        };
-        assert.throws(() => tango.transactSync(body), isOf(BODY_FAILS));
-        return made - before;
-      });
-      assert.ok(madeBy[0] > 0 && madeBy[0] === madeBy[1], `${name}: ${madeBy.join(', ')}`);
+          assert.throws(() => tango.transactSync(body), isOf(BODY_FAILS));
+          return made - before;
+        });
+        assert.ok(madeBy[0] > 0 && madeBy[0] === madeBy[1], `${name}: ${madeBy.join(', ')}`);
+      }
+    } finally {
+      Trials.prototype.make = make;
     }
-  } finally {
-    Trials.prototype.make = make;
-  }
-});
+  },
+);
 
 /** An object that rejects negative numbers. */
 class Numbers extends TangoObject<number> {
@@ -216,27 +219,30 @@ class Numbers extends TangoObject<number> {
   }
 }
 
-bodies('a nested transaction with a rejected change leaves nothing behind for the next one', async () => {
-  const tango = await logs.open();
-  const numbers = await tango.object(Numbers, 'numbers');
-  const seen = tango.transactSync(() => {
-    for (const [kept, lost] of [
-      [1, -1],
-      [2, 3],
-    ]) {
-      numbers.add(kept);
-      const part = (): void => {
-        if (lost < 0) assert.throws(() => numbers.add(lost), /below 0/);
-        else numbers.add(lost);
-        throw PART_FAILS;
-      };
-      assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
-    }
-    return numbers.all;
-  });
-  assert.equal(seen, [1, 2]);
-  assert.equal(numbers.all, [1, 2]);
-});
+bodies(
+  'a nested transaction with a rejected change leaves nothing behind for the next one',
+  async () => {
+    const tango = await logs.open();
+    const numbers = await tango.object(Numbers, 'numbers');
+    const seen = tango.transactSync(() => {
+      for (const [kept, lost] of [
+        [1, -1],
+        [2, 3],
+      ]) {
+        numbers.add(kept);
+        const part = (): void => {
+          if (lost < 0) assert.throws(() => numbers.add(lost), /below 0/);
+          else numbers.add(lost);
+          throw PART_FAILS;
+        };
+        assert.throws(() => tango.transactSync(part), isOf(PART_FAILS));
+      }
+      return numbers.all;
+    });
+    assert.equal(seen, [1, 2]);
+    assert.equal(numbers.all, [1, 2]);
+  },
+);
 
 bodies('a change made on a stale view applies to the state at commit time', async () => {
   const tango = await logs.open();
@@ -253,21 +259,24 @@ bodies('a change made on a stale view applies to the state at commit time', asyn
   assert.is(tango.log.tailSync(), tail);
 });
 
-bodies('compareAndSet in a transaction ignores the prototype, realm and symbols of the expected value', async () => {
-  const tango = await logs.open();
-  const other = await logs.attach(tango);
-  const [register, same] = [await tango.register('register'), await other.register('register')];
-  const made = [
-    Object.assign(Object.create(null), { city: 'Oslo' }),
-    runInNewContext('({ city: "Oslo" })'),
-    { city: 'Oslo', [Symbol('of the caller')]: 1 },
-  ];
-  for (const expected of made) {
-    register.setSync({ city: 'Oslo' });
-    assert.ok(tango.transactSync(() => register.compareAndSetSync(expected, 'Bergen')));
-    assert.equal([register.get(), same.get()], ['Bergen', 'Bergen']);
-  }
-});
+bodies(
+  'compareAndSet in a transaction ignores the prototype, realm and symbols of the expected value',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    const [register, same] = [await tango.register('register'), await other.register('register')];
+    const made = [
+      Object.assign(Object.create(null), { city: 'Oslo' }),
+      runInNewContext('({ city: "Oslo" })'),
+      { city: 'Oslo', [Symbol('of the caller')]: 1 },
+    ];
+    for (const expected of made) {
+      register.setSync({ city: 'Oslo' });
+      assert.ok(tango.transactSync(() => register.compareAndSetSync(expected, 'Bergen')));
+      assert.equal([register.get(), same.get()], ['Bergen', 'Bergen']);
+    }
+  },
+);
 
 bodies('a transaction throws as soon as its changes exceed the size limit', async () => {
   const tango = await logs.open();

@@ -260,30 +260,27 @@ inLongRun(rules)('a commit aborts if its snapshot is older than the conflict win
   assert.is(await inHistory(tango), expected);
 });
 
-rules(
-  'a large record takes effect at the entry that lists its parts',
-  async () => {
-    const all = await world();
-    const { tango, writer, eager } = all;
-    const at = tango.log.tailSync();
-    const update = updateOf(B, 1, 'a long key'.repeat(9));
-    // A part that no record refers to has no effect, even if it contains a whole change.
-    writer.writePart(encodeRecord(update), [B]);
-    const parts = writer.writeParts(update);
-    assert.is(eager(), 0);
-    writer.writeNaming(update, parts);
-    assert.is(eager(), 1);
-    writer.write(updateOf(A, 1, 'x'));
-    for (const commit of [
-      commitOf(at, readOf(A, 'x'), updateOf(B, 10)),
-      commitOf(at, readOf(A, 'y'), updateOf(A, 1, 'z'), updateOf(B, 100)),
-    ]) {
-      writer.writeNaming(commit, writer.writeParts(commit));
-    }
-    writer.write(commitOf(at, readOf(A, 'z'), updateOf(B, 1000)));
-    await agreeOn(101, all);
-  },
-);
+rules('a large record takes effect at the entry that lists its parts', async () => {
+  const all = await world();
+  const { tango, writer, eager } = all;
+  const at = tango.log.tailSync();
+  const update = updateOf(B, 1, 'a long key'.repeat(9));
+  // A part that no record refers to has no effect, even if it contains a whole change.
+  writer.writePart(encodeRecord(update), [B]);
+  const parts = writer.writeParts(update);
+  assert.is(eager(), 0);
+  writer.writeNaming(update, parts);
+  assert.is(eager(), 1);
+  writer.write(updateOf(A, 1, 'x'));
+  for (const commit of [
+    commitOf(at, readOf(A, 'x'), updateOf(B, 10)),
+    commitOf(at, readOf(A, 'y'), updateOf(A, 1, 'z'), updateOf(B, 100)),
+  ]) {
+    writer.writeNaming(commit, writer.writeParts(commit));
+  }
+  writer.write(commitOf(at, readOf(A, 'z'), updateOf(B, 1000)));
+  await agreeOn(101, all);
+});
 
 const LOST = (position: number): Error =>
   new TangoError('ERR_TIMEOUT', 'the outcome is unknown', { position });
@@ -301,92 +298,95 @@ rules('a change whose outcome is unknown is resolved by reading the log', async 
   assert.is(await codeOf(() => b.addSync(100)), 'ERR_TIMEOUT', 'an entry of its own before');
 });
 
-rules('the snapshot is held, from before the function runs until the commit is decided', async () => {
-  const { tango, writer } = await world();
-  const b = await writer.counter('b');
-  const map = await writer.map<string, number>('m');
-  const none = Number.POSITIVE_INFINITY;
-  const held: number[] = [];
-  const note = (): void => void held.push(writer.lowestHold);
-  const all = (): number[] => [...held.splice(0), writer.lowestHold];
-  let at = await writer.sync();
-  writer.aroundAppend(B, { before: note, after: note });
-  await writer.transact(() => {
-    note();
+rules(
+  'the snapshot is held, from before the function runs until the commit is decided',
+  async () => {
+    const { tango, writer } = await world();
+    const b = await writer.counter('b');
+    const map = await writer.map<string, number>('m');
+    const none = Number.POSITIVE_INFINITY;
+    const held: number[] = [];
+    const note = (): void => void held.push(writer.lowestHold);
+    const all = (): number[] => [...held.splice(0), writer.lowestHold];
+    let at = await writer.sync();
+    writer.aroundAppend(B, { before: note, after: note });
+    await writer.transact(() => {
+      note();
+      b.addSync(1);
+    });
+    assert.equal(all(), [at, at, at, none]);
+    // With unplayed entries in the log, the thread must hold its view's position.
+    at = await writer.sync();
+    tango.log.appendSync(new Uint8Array(1));
+    writer.aroundAppend(C, { before: note });
+    writer.transactSync(() => map.setSync('x', 1), { stale: true });
+    assert.equal(all(), [at, none]);
+    // A change that awaits its result needs the entries between the view and its own position.
+    at = await writer.sync();
+    tango.log.appendSync(new Uint8Array(1));
+    writer.aroundAppend(B, { before: note });
     b.addSync(1);
-  });
-  assert.equal(all(), [at, at, at, none]);
-  // With unplayed entries in the log, the thread must hold its view's position.
-  at = await writer.sync();
-  tango.log.appendSync(new Uint8Array(1));
-  writer.aroundAppend(C, { before: note });
-  writer.transactSync(() => map.setSync('x', 1), { stale: true });
-  assert.equal(all(), [at, none]);
-  // A change that awaits its result needs the entries between the view and its own position.
-  at = await writer.sync();
-  tango.log.appendSync(new Uint8Array(1));
-  writer.aroundAppend(B, { before: note });
-  b.addSync(1);
-  assert.equal(all(), [at, none]);
-  tango.log.appendSync(new Uint8Array(1));
-  writer.beforeAppendAtOnce(note);
-  b.addSync(1);
-  assert.equal(all(), [at + 2, none], 'also if it waits for nothing');
-  writer.transactSync(() => b.value);
-  assert.throws(() =>
-    writer.transactSync(() => {
-      throw new Error('of the body');
-    }),
-  );
-  assert.equal(all(), [none], 'a body without changes, or one that throws');
-});
+    assert.equal(all(), [at, none]);
+    tango.log.appendSync(new Uint8Array(1));
+    writer.beforeAppendAtOnce(note);
+    b.addSync(1);
+    assert.equal(all(), [at + 2, none], 'also if it waits for nothing');
+    writer.transactSync(() => b.value);
+    assert.throws(() =>
+      writer.transactSync(() => {
+        throw new Error('of the body');
+      }),
+    );
+    assert.equal(all(), [none], 'a body without changes, or one that throws');
+  },
+);
 
 for (const keys of [['x'], ['x', 'y']]) {
-  rules(
-    `a commit of ${keys} omits its read set only at the position of its snapshot`,
-    async () => {
-      const { tango, writer } = await world();
-      const [own, other] = await Promise.all(
-        [writer, tango].map((one) => one.map<string, number>('m')),
-      );
-      const unset = 'a key that is only read'.repeat(10);
-      const add = (between: () => void): [runs: number, value: unknown, hasReads: boolean] => {
-        let runs = 0;
-        writer.beforeAppendAtOnce(between);
-        writer.transactSync(() => {
-          runs++;
-          const value = own.get(unset) ?? own.get('x') ?? 0;
-          for (const key of keys) own.setSync(key, value + 1);
-        });
-        const entry = tango.log.readSync(tango.log.tailSync() - 1);
-        return [
-          runs,
-          other.get('x'),
-          'payload' in entry && Buffer.from(entry.payload).includes(unset),
-        ];
-      };
-      assert.equal(
-        add(() => {}),
-        [1, 1, false],
-      );
-      assert.equal(
-        add(() => other.setSync('z', 0)),
-        [1, 2, true],
-      );
-      assert.equal(add(() => other.setSync('x', 10)).slice(0, 2), [2, 11]);
-    },
-  );
+  rules(`a commit of ${keys} omits its read set only at the position of its snapshot`, async () => {
+    const { tango, writer } = await world();
+    const [own, other] = await Promise.all(
+      [writer, tango].map((one) => one.map<string, number>('m')),
+    );
+    const unset = 'a key that is only read'.repeat(10);
+    const add = (between: () => void): [runs: number, value: unknown, hasReads: boolean] => {
+      let runs = 0;
+      writer.beforeAppendAtOnce(between);
+      writer.transactSync(() => {
+        runs++;
+        const value = own.get(unset) ?? own.get('x') ?? 0;
+        for (const key of keys) own.setSync(key, value + 1);
+      });
+      const entry = tango.log.readSync(tango.log.tailSync() - 1);
+      return [
+        runs,
+        other.get('x'),
+        'payload' in entry && Buffer.from(entry.payload).includes(unset),
+      ];
+    };
+    assert.equal(
+      add(() => {}),
+      [1, 1, false],
+    );
+    assert.equal(
+      add(() => other.setSync('z', 0)),
+      [1, 2, true],
+    );
+    assert.equal(add(() => other.setSync('x', 10)).slice(0, 2), [2, 11]);
+  });
 }
 
-rules('an entry that a read played before the append was acknowledged is not played again', async () => {
-  const { tango } = await withThreads();
-  const writer = await attachScripted(tango.handle, 'mailbox');
-  logs.add(writer);
-  const b = await writer.counter('b');
-  writer.aroundAppend(B, { after: () => assert.is(b.value, 1) });
-  assert.is(b.addSync(1), 1);
-  assert.is(b.value, 1);
-});
+rules(
+  'an entry that a read played before the append was acknowledged is not played again',
+  async () => {
+    const { tango } = await withThreads();
+    const writer = await attachScripted(tango.handle, 'mailbox');
+    logs.add(writer);
+    const b = await writer.counter('b');
+    writer.aroundAppend(B, { after: () => assert.is(b.value, 1) });
+    assert.is(b.addSync(1), 1);
+    assert.is(b.value, 1);
+  },
+);
 
 rules('a change waits for the large one before it', async () => {
   const { tango } = await withThreads();

@@ -253,15 +253,12 @@ async function randomRun(seed: number, steps: number): Promise<void> {
 const SEED = Number(process.env.SEED ?? 0);
 const SEEDS = amount('SEEDS', { short: 2, long: 100 });
 
-hosting(
-  `threads that host different subsets of the objects agree, ${SEEDS} seeds`,
-  async () => {
-    const first = SEED > 0 ? SEED : 1;
-    for (let seed = first; seed < first + (SEED > 0 ? 1 : SEEDS); seed++) {
-      await randomRun(seed, 120);
-      await logs.close();
-    }
-  },
-);
+hosting(`threads that host different subsets of the objects agree, ${SEEDS} seeds`, async () => {
+  const first = SEED > 0 ? SEED : 1;
+  for (let seed = first; seed < first + (SEED > 0 ? 1 : SEEDS); seed++) {
+    await randomRun(seed, 120);
+    await logs.close();
+  }
+});
 
 hosting.run();
