@@ -1,4 +1,4 @@
-/** No call waits for ever for a log that has ended, however its owner has ended. */
+/** No call may wait forever on a log whose owner is gone, regardless of how the owner exited. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +25,7 @@ const CASES: readonly Case[] = [
   ['exit', 'transactSync', { isOnDisk: true }],
   ['return', 'transactSync', { link: 'mailbox' }],
   ['terminate', 'setSync', {}],
-  // These appends need no other thread, and would fit into the log for minutes.
+  // These appends need no other thread, and the log has enough space for minutes of them.
   ['terminate', 'slowAppendSync', {}],
   ['close', 'transactSync', { isOnDisk: true }],
 ];
@@ -34,52 +34,58 @@ const endingOwner = suite('an owner that ends');
 
 for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   const where = `${isOnDisk ? 'on disk' : 'in memory'} ${JSON.stringify(given)}`;
-  endingOwner(`by ${ending} ends a loop of ${call} in another thread, ${where}`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
-    const workers: Worker[] = [];
-    const start = (workerData: EndingData): Worker => {
-      workers.push(new Worker(ENTRY, { workerData }));
-      return workers[workers.length - 1];
-    };
-    try {
-      const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
-      const owner = start({ options });
-      const [handle] = await once(owner, 'message');
-      const blocked = start({ handle, call });
-      await once(blocked, 'message');
-      const reported = once(blocked, 'message');
-      owner.on('error', () => {});
-      if (ending === 'terminate') await owner.terminate();
-      else owner.postMessage(ending);
-      const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
-      assert.equal(codes, Array(4).fill('ERR_CLOSED'));
-    } finally {
-      await Promise.all(workers.map((worker) => worker.terminate()));
-      rmSync(directory, { recursive: true });
-    }
-  });
+  endingOwner(
+    `an owner that exits by ${ending} ends a ${call} loop in another thread, ${where}`,
+    async () => {
+      const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+      const workers: Worker[] = [];
+      const start = (workerData: EndingData): Worker => {
+        workers.push(new Worker(ENTRY, { workerData }));
+        return workers[workers.length - 1];
+      };
+      try {
+        const options = { ...given, logBytes: 2 ** 22, ...(isOnDisk && { directory }) };
+        const owner = start({ options });
+        const [handle] = await once(owner, 'message');
+        const blocked = start({ handle, call });
+        await once(blocked, 'message');
+        const reported = once(blocked, 'message');
+        owner.on('error', () => {});
+        if (ending === 'terminate') await owner.terminate();
+        else owner.postMessage(ending);
+        const [codes] = await within(DEADLINE_MS, 'the blocked calls', reported);
+        assert.equal(codes, Array(4).fill('ERR_CLOSED'));
+      } finally {
+        await Promise.all(workers.map((worker) => worker.terminate()));
+        rmSync(directory, { recursive: true });
+      }
+    },
+  );
 }
 
 // Node reports a closed socket in steps, and a call may block between any two of them.
-endingOwner('ends a blocking call whenever the event loop of its thread last turned', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
-  const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
-  const [handle] = await once(owner, 'message');
-  const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
-  try {
-    const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
-    const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
-    await owner.terminate();
-    for (const [gate] of gates) gate[0] = 1;
-    const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
-    assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
-  } finally {
-    await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
-    rmSync(directory, { recursive: true });
-  }
-});
+endingOwner(
+  "an owner's exit ends a blocking call regardless of its thread's last event-loop tick",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+    const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
+    const [handle] = await once(owner, 'message');
+    const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
+    try {
+      const gates = await Promise.all(workers.map((worker) => once(worker, 'message')));
+      const reports = Promise.all(workers.map((worker) => once(worker, 'message')));
+      await owner.terminate();
+      for (const [gate] of gates) gate[0] = 1;
+      const codes = await within(DEADLINE_MS, 'the blocked calls', reports);
+      assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
+    } finally {
+      await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
 
-endingOwner('aborts the signals of the locks that other threads hold', async () => {
+endingOwner('closing the owner aborts the signals of locks that other threads hold', async () => {
   const tango = await open({ logBytes: 2 ** 20 });
   const other = await attach(tango.handle);
   const [first, second] = [await other.lock('first'), await other.lock('second')];
