@@ -1,6 +1,6 @@
 /**
- * The public face for `require`, from Node 20.19 on: the values and types of index.ts. Node's own require loads
- * them also within Jest, whose own one knows no ES modules before Node 24.9.
+ * The entry point for `require`, on Node 20.19 and later. It exports the same values and types as index.ts.
+ * It uses Node's own `require` even inside Jest, whose `require` cannot load ES modules before Node 24.9.
  */
 import type * as esm from './index.ts' with { 'resolution-mode': 'import' };
 
@@ -51,7 +51,7 @@ export type TangoSortedMap<
   I extends string = string,
 > = esm.TangoSortedMap<K, V, I>;
 
-// Jest's Module extends Node's, and has a createRequire of its own.
+// Jest's Module class extends Node's and overrides createRequire, so Node's class is its prototype.
 const NodeModule = Object.getPrototypeOf(process.getBuiltinModule('node:module'));
 module.exports =
   'createRequire' in NodeModule

@@ -1,4 +1,4 @@
-/** The public face of tangolog. */
+/** The public API of tangolog. */
 /// <reference types="node" preserve="true" />
 
 export type { UnitId } from './actors/actor-ids.ts';

@@ -1,4 +1,4 @@
-/** Iterating over the log, or over some of its streams, in log order. */
+/** Implements `log.entries()`: iterates over the log, or over some of its streams, in log order. */
 
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
@@ -12,28 +12,43 @@ import { isPrefixTrimmed, readComplete, readPosition } from './log/read.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { isTurnOver } from './log/turns.ts';
 
+/** The options of {@link SharedLog.entries}. */
 export interface EntriesOptions {
-  /** First position, inclusive; default: the oldest that is not trimmed. */
+  /**
+   * The first position to read, inclusive.
+   * @default The oldest position that has not been trimmed.
+   */
   readonly from?: Position | undefined;
-  /** Last position, exclusive; default: the tail when the iteration begins. */
+  /**
+   * The position at which to stop, exclusive. A position beyond the tail stops at the tail.
+   * @default The tail when the iteration begins.
+   */
   readonly to?: Position | undefined;
-  /** Only entries of any of these streams, each once. */
+  /**
+   * Returns only the entries that belong to at least one of these streams. Each entry is returned once.
+   * @default All entries.
+   */
   readonly streams?: readonly StreamId[] | undefined;
-  /** Continue with entries that are appended later, for ever; excludes `to`. */
+  /**
+   * Whether to wait for new entries at the end of the log. A live iteration runs until the loop is left,
+   * the signal is aborted or the log is closed. It cannot be combined with `to`.
+   * @default `false`
+   */
   readonly live?: boolean | undefined;
+  /** Aborting the signal ends the iteration with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const KEYS = ['from', 'to', 'streams', 'live', 'signal'];
 
-/** Checks the options immediately and reads lazily; every iterator starts from the beginning. */
+/** Validates the options immediately and reads lazily. Each iterator starts again at `from`. */
 export function readEntries(access: LogAccess, options: EntriesOptions): AsyncIterable<DataEntry> {
   checkKeys('entries', options, KEYS);
   const { from, to, live = false } = options;
   if (from !== undefined) checkPosition(from, 'from');
   if (to !== undefined) checkPosition(to, 'to');
   if (typeof live !== 'boolean') throw invalid('live', live, 'a boolean');
-  if (live && to !== undefined) throw invalid('to', to, 'absent from a live iteration');
+  if (live && to !== undefined) throw invalid('to', to, 'omitted if live is true');
   const streams = options.streams === undefined ? undefined : checkStreams(options.streams);
   const signal = checkSignal(options.signal);
   const newSource = (): FeedSource<DataEntry> =>
@@ -48,13 +63,15 @@ export function readEntries(access: LogAccess, options: EntriesOptions): AsyncIt
   return feedIterable(client, bounds, from ?? client.memory.sequencer.trimMark(), newSource);
 }
 
+/** What an iteration needs from SharedLog. */
 export interface LogAccess {
   readonly client: LogClient;
-  /** Runs a procedure; rejects with the errors of the public interface. */
+  /** Runs a procedure, and translates its errors into the errors of the public API. */
   run<T>(procedure: Procedure<T>): Promise<T>;
   checkOpen(): void;
 }
 
+/** Reads every position of the log in order. */
 class LogSource implements FeedSource<DataEntry> {
   readonly #access: LogAccess;
   #next: Position;
@@ -82,12 +99,12 @@ class LogSource implements FeedSource<DataEntry> {
   }
 }
 
-/** Some streams, merged by position. */
+/** Reads several streams and merges their entries by position. */
 class StreamSource implements FeedSource<DataEntry> {
   readonly #access: LogAccess;
   readonly #readers: readonly StreamReader[];
   readonly #from: Position;
-  /** Every stream is synced up to here. */
+  /** The position up to which every stream has been synced. */
   #synced: Position = -1;
 
   constructor(access: LogAccess, streams: readonly StreamId[], from: Position | undefined) {
@@ -120,7 +137,7 @@ class StreamSource implements FeedSource<DataEntry> {
     return Math.min(Number.POSITIVE_INFINITY, ...this.#readers.map((one) => one.nextPosition));
   }
 
-  /** Advances every stream that is at `position`; undefined when junk was there. */
+  /** Reads `position` and moves every stream past it. Returns undefined if the position holds no data. */
   async #take(position: Position): Promise<DataEntry | undefined> {
     const { client, run } = this.#access;
     const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
@@ -130,14 +147,14 @@ class StreamSource implements FeedSource<DataEntry> {
   }
 }
 
-/** Throws ERR_TRIMMED once a prefix trim has passed the position. */
+/** Throws ERR_TRIMMED if a prefix trim has removed the position. */
 function checkPassed(client: LogClient, position: Position, what: string): void {
   if (!isPrefixTrimmed(client, position)) return;
   const text = `${what} was trimmed beyond the reader: position=${position}`;
   throw new TangoError('ERR_TRIMMED', text, { position });
 }
 
-/** The oldest position that no prefix trim has reached. */
+/** Finds the oldest position that no prefix trim has removed, by binary search. */
 function oldestPosition(client: LogClient): Position {
   let low = 0;
   let high = client.tail();

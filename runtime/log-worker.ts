@@ -1,4 +1,4 @@
-/** Entry of an actor thread of the log: says which actors live here, now and later. */
+/** The entry point of an actor thread. It decides which actors the thread hosts, at startup and later. */
 import { workerData } from 'node:worker_threads';
 import type { Actor } from '../actors/actor.ts';
 import { clientActor, clientThreadOf } from '../actors/actor-ids.ts';
@@ -27,18 +27,21 @@ const isHousekeeper = data.thread === data.buffers.sizes.actorThreads - 1;
 const isBackendThread = data.thread === outsideThread(data.buffers.sizes);
 void start();
 
-/** A function, since ending a thread while a module with a top-level await starts crashes the process. */
+/**
+ * Starts the thread. This is a function because Node crashes the process if a worker is terminated while a
+ * module with top-level await is starting.
+ */
 async function start(): Promise<void> {
   const memory = new LogMemory(data.buffers);
   const monitor = monitorPlace(memory, data.watch);
-  // FIRST: the others are trying to connect, and open() waits until they have.
+  // Listen FIRST: the other threads are trying to connect, and open() waits until they have.
   const listening = isHousekeeper ? watchThreads(monitor) : Promise.resolve();
   const incarnation = memory.threads.incarnation(data.thread);
   const watched = new Watched(monitor, data.thread, incarnation);
   const known = listening.then(() => watched.introduced);
-  // It is told to the owner when that asks whether the thread is ready.
+  // A failure is reported to the owner later, when the owner asks whether this thread is ready.
   known.catch(() => {});
-  // Loaded on this one thread only: a third of the time that a thread takes to start goes into its modules.
+  // Only the thread that needs a module loads it: loading modules is a third of a thread's startup time.
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
   const backendActor =
     isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;

@@ -42,7 +42,7 @@ async function failed(promise: Promise<unknown>): Promise<TangoError> {
   return thrown as TangoError;
 }
 
-/** Threads and sockets of this process that keep it alive, and those that do not. */
+/** Lists the resources, such as threads and sockets, that keep this process alive. Ignores timers. */
 function resources(): string[] {
   return process.getActiveResourcesInfo().filter((one) => one !== 'Timeout');
 }
@@ -53,10 +53,10 @@ opening.after.each(async () => {
   for (const tango of opened.splice(0)) await soon('a close', tango.close());
 });
 
-/** Actor threads beside those that the option names. */
+/** The number of actor threads in addition to those that the `actorThreads` option asks for. */
 const HOUSEKEEPERS = 1;
 
-/** As a machine with so much memory: what is beyond is refused as Node does. */
+/** Runs `body` as if only `bytesMax` of shared memory were available. Allocations fail as they do in Node. */
 async function withMemory<T>(bytesMax: number, body: () => Promise<T>): Promise<T> {
   const whole = globalThis.SharedArrayBuffer;
   let left = bytesMax;
@@ -74,7 +74,7 @@ async function withMemory<T>(bytesMax: number, body: () => Promise<T>): Promise<
   }
 }
 
-inLongRun(opening)('says which option to lower where the machine has not the memory', async () => {
+inLongRun(opening)('names the option to lower if memory runs out', async () => {
   const before = resources();
   const cases: [OpenOptions, RegExp][] = [
     [{ logBytes: 64 * MIB }, /lower logBytes=67108864, with 2 storageUnits and 2 spareUnits/],
@@ -90,21 +90,24 @@ inLongRun(opening)('says which option to lower where the machine has not the mem
   await openLog();
 });
 
-opening('has room for more threads than the machine has cores, whatever else is asked for', () => {
-  for (const cores of [1, 2, 96, 384]) assert.ok(usualThreads(cores) > cores);
-  const sizes = checkOpenOptions({ attachMax: 1024, actorThreads: 64 });
-  // An Int32Array of all mailboxes: 2 ** 32 - 1 elements at most.
-  assert.ok(mailboxBytes(sizes) / 4 < 2 ** 32);
-});
+opening(
+  'allows more threads than there are cores, and the largest thread counts fit the mailboxes',
+  () => {
+    for (const cores of [1, 2, 96, 384]) assert.ok(usualThreads(cores) > cores);
+    const sizes = checkOpenOptions({ attachMax: 1024, actorThreads: 64 });
+    // All mailboxes share one Int32Array, which has at most 2 ** 32 - 1 elements.
+    assert.ok(mailboxBytes(sizes) / 4 < 2 ** 32);
+  },
+);
 
 inLongRun(opening)(
-  'takes the largest entries and the largest log that the options allow',
+  'accepts the largest entries and the largest log that the options allow',
   async () => {
     const small = { storageUnits: 1, replicas: 1, spareUnits: 0 };
     const large = await openLog({ ...small, entryBytesMax: 64 * MIB });
     const payload = new Uint8Array(64 * MIB).fill(7);
     for (let i = 0; i < 2; i++) {
-      // It takes a while to write it, and a filler may be faster.
+      // The write is slow enough that its position may be filled first, so read where the append says.
       const entry = await large.log.read(await large.log.append(payload));
       assert.ok(entry.kind === 'data' && entry.payload.length === payload.length);
     }
@@ -139,7 +142,7 @@ opening('opens with defaults, and with an empty object', async () => {
   assert.is(tango.stats().log.units.length, 2);
   const other = await open();
   assert.is(await other.log.append(new Uint8Array(64 * KIB)), 0);
-  assert.is(other.stats().thread.received, 0, 'no other thread was asked: the direct link');
+  assert.is(other.stats().thread.received, 0, 'the direct link sends no requests');
   assert.is(
     (await failed(other.log.append(new Uint8Array(64 * KIB + 1)))).code,
     'ERR_ENTRY_TOO_LARGE',
@@ -147,7 +150,7 @@ opening('opens with defaults, and with an empty object', async () => {
   await other.close();
 });
 
-inLongRun(opening)('keeps what the options say', async () => {
+inLongRun(opening)('applies the options for units, replicas and threads', async () => {
   const shapes: OpenOptions[] = [
     { ...SMALL, storageUnits: 6, replicas: 3, actorThreads: 3 },
     { ...SMALL, storageUnits: 1, replicas: 1 },
@@ -168,7 +171,7 @@ inLongRun(opening)('keeps what the options say', async () => {
   }
 });
 
-/** Every number option with what is below and above its range. */
+/** Every numeric option, with a value below and a value above its range. */
 const RANGES: Record<string, [below: number, above: number]> = {
   storageUnits: [0, 65],
   spareUnits: [-1, 65],
@@ -181,27 +184,30 @@ const RANGES: Record<string, [below: number, above: number]> = {
   backpointers: [0, 20],
 };
 
-opening('refuses wrong options by name, value and range, and starts nothing', async () => {
-  const before = resources();
-  for (const [name, [below, above]] of Object.entries(RANGES)) {
-    const wrong: unknown[] = [below, above, -1, 1.5, Number.NaN, 2 ** 53];
-    if (name !== 'logBytes') wrong.push(Number.POSITIVE_INFINITY);
-    wrong.push('2', '', true, 2n, {}, [], Symbol('two'), () => 2);
-    for (const value of wrong) {
-      const error = await failed(open({ [name]: value } as OpenOptions));
-      assert.is(error.code, 'ERR_INVALID_ARGUMENT', `${name}=${String(value)}`);
-      assert.match(error.message, name);
-      assert.match(error.message, `${name}=`);
-      if (typeof value === 'number') {
-        assert.match(error.message, `${name}=${value}`);
-        assert.match(error.message, /from \d+ to \d+/);
+opening(
+  'rejects an invalid option with its name, value and range, and starts nothing',
+  async () => {
+    const before = resources();
+    for (const [name, [below, above]] of Object.entries(RANGES)) {
+      const wrong: unknown[] = [below, above, -1, 1.5, Number.NaN, 2 ** 53];
+      if (name !== 'logBytes') wrong.push(Number.POSITIVE_INFINITY);
+      wrong.push('2', '', true, 2n, {}, [], Symbol('two'), () => 2);
+      for (const value of wrong) {
+        const error = await failed(open({ [name]: value } as OpenOptions));
+        assert.is(error.code, 'ERR_INVALID_ARGUMENT', `${name}=${String(value)}`);
+        assert.match(error.message, name);
+        assert.match(error.message, `${name}=`);
+        if (typeof value === 'number') {
+          assert.match(error.message, `${name}=${value}`);
+          assert.match(error.message, /from \d+ to \d+/);
+        }
       }
     }
-  }
-  assert.equal(resources(), before);
-});
+    assert.equal(resources(), before);
+  },
+);
 
-opening('takes an absent option and undefined for the default', async () => {
+opening('uses the default for an option that is absent or undefined', async () => {
   const names = [...Object.keys(RANGES), 'link', 'signal'];
   const options = Object.fromEntries(names.map((name) => [name, undefined]));
   const tango = await openLog({ ...options, logBytes: MIB } as OpenOptions);
@@ -209,7 +215,7 @@ opening('takes an absent option and undefined for the default', async () => {
   assert.is(tango.handle.buffers.sizes.spareUnits, 2, 'as many as storage units');
 });
 
-opening('refuses options that do not go together', async () => {
+opening('rejects options that conflict with each other', async () => {
   const together: [OpenOptions, RegExp][] = [
     [{ storageUnits: 3, replicas: 2 }, /storageUnits.*multiple of replicas=2.*storageUnits=3/],
     [{ storageUnits: 1 }, /storageUnits=1/],
@@ -224,7 +230,7 @@ opening('refuses options that do not go together', async () => {
   }
 });
 
-opening('names a logBytes that is enough for the largest entries', async () => {
+opening('suggests a logBytes that is large enough for the largest entries', async () => {
   const { message } = await failed(open({ logBytes: 128 * KIB }));
   const enough = Number(/need (\d+) bytes/.exec(message)?.[1]);
   assert.ok(enough > 128 * KIB, message);
@@ -232,7 +238,7 @@ opening('names a logBytes that is enough for the largest entries', async () => {
   assert.match((await failed(open({ logBytes: enough - KIB }))).message, `need ${enough} bytes`);
 });
 
-opening('refuses what is no options object, no link, no signal', async () => {
+opening('rejects options, link, sequencer and signal of the wrong type', async () => {
   for (const options of [null, 5, 'mailbox', true]) {
     const error = await failed(open(options as unknown as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
@@ -255,7 +261,7 @@ opening('refuses what is no options object, no link, no signal', async () => {
   }
 });
 
-opening('refuses a name that does not exist with the nearest that does', async () => {
+opening('rejects an unknown option and suggests the closest name', async () => {
   const words: [string, string][] = [
     ['storageUnit', 'storageUnits'],
     ['replica', 'replicas'],
@@ -275,7 +281,7 @@ opening('refuses a name that does not exist with the nearest that does', async (
   assert.not.match(far.message, 'did you mean');
 });
 
-opening('checks when to compact', async () => {
+opening('rejects an invalid compaction option', async () => {
   for (const compaction of [1, null, 'yes', { trigger: 0 }, { trigger: 1 }, { at: 0.5 }]) {
     const error = await failed(open({ compaction } as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
@@ -283,7 +289,7 @@ opening('checks when to compact', async () => {
   }
 });
 
-opening('stops with ERR_ABORTED before and while it starts', async () => {
+opening('rejects with ERR_ABORTED if aborted before or during startup', async () => {
   const reason = new Error('changed my mind');
   const before = await failed(open({ ...SMALL, signal: AbortSignal.abort(reason) }));
   assert.is(before.code, 'ERR_ABORTED');
@@ -302,7 +308,7 @@ opening('stops with ERR_ABORTED before and while it starts', async () => {
   assert.is(await tango.log.append(bytes('still open')), 0);
 });
 
-opening('closes twice, at once, and with await using', async () => {
+opening('can be closed twice, concurrently, and with await using', async () => {
   const tango = await openLog();
   const closing = tango.close();
   assert.is(tango.close(), closing);
@@ -317,7 +323,7 @@ opening('closes twice, at once, and with await using', async () => {
   }
 });
 
-opening('refuses every operation after close with ERR_CLOSED', async () => {
+opening('rejects every operation after close with ERR_CLOSED', async () => {
   const tango = await openLight(Tango, SMALL);
   const { log } = tango;
   await log.append(bytes('x'));
@@ -354,7 +360,7 @@ opening('refuses every operation after close with ERR_CLOSED', async () => {
   }
 });
 
-inLongRun(opening)('lets what is under way end before it closes', async () => {
+inLongRun(opening)('completes the appends in progress before it closes', async () => {
   for (const count of someOf([5000, 100, 1], 1)) {
     const tango = await openLog({ ...SMALL, logBytes: 8 * MIB });
     const appends = Array.from({ length: count }, (_, i) => tango.log.append(bytes(`${i}`)));
@@ -365,7 +371,7 @@ inLongRun(opening)('lets what is under way end before it closes', async () => {
   }
 });
 
-opening('settles whatever is under way at close, of every kind', async () => {
+opening('settles every kind of pending operation when it closes', async () => {
   const tango = await openLight(Tango, SMALL);
   const { log } = tango;
   for (let i = 0; i < 50; i++) await log.append(bytes(`${i}`), { streams: [i % 2] });
@@ -389,17 +395,17 @@ opening('settles whatever is under way at close, of every kind', async () => {
   ].map((one) => Promise.resolve(one).catch((error: unknown) => (error as TangoError).code));
   await soon('the close', tango.close());
   const codes = await soon('everything settled', Promise.all(works));
-  assert.is(codes[0], undefined, 'a feed without an end has come to it');
+  assert.is(codes[0], undefined, 'closing ends a live iteration without an error');
   assert.is(codes[1], 50);
   assert.is(codes[4], 'ERR_UNWRITTEN');
 });
 
 // --- the process -----------------------------------------------------------------------------
 
-/** As built for users, in a few files: that takes a process half the time to load. */
+/** The bundled build that users get. A process loads it in half the time. */
 const INDEX_URL = new URL(`../index${extname(import.meta.url)}`, import.meta.url).href;
 
-/** Runs a script that has `open` in a process of its own; what it printed, once it ended by itself. */
+/** Runs a script in a child process, with `open` imported. Returns its output once it exits by itself. */
 async function runScript(script: string): Promise<string> {
   const text = `import { open } from ${JSON.stringify(INDEX_URL)};\n${script}`;
   const args = ['--input-type=module', '-e', text];
@@ -431,14 +437,14 @@ inLongRun(opening)('lets the process exit after close', async () => {
   assert.is(await runScript(script), 'closed\n');
 });
 
-inLongRun(opening)('lets the process exit without close when nothing is under way', async () => {
+inLongRun(opening)('lets the process exit without close if no operation is pending', async () => {
   const script = `${OPEN_SMALL}
     await tango.log.append(new Uint8Array(5));
     process.once('exit', () => console.log('exit at', tango.log.tailSync()));`;
   assert.is(await runScript(script), 'exit at 1\n');
 });
 
-opening('keeps the process until a pending append has settled', async () => {
+opening('keeps the process alive until pending appends have settled', async () => {
   const script = `const tango = await open({ logBytes: 1 << 20, entryBytesMax: 4096, link: 'mailbox' });
     for (let i = 0; i < 500; i++) tango.log.append(new Uint8Array(9)).then(() => { done++; });
     let done = 0;
@@ -457,10 +463,12 @@ inLongRun(opening)('lets the process exit with an idle attached thread and a cur
   assert.is(await runScript(script), 'data\n');
 });
 
-inLongRun(opening)('meets its threads also where sockets are files, and leaves none', async () => {
-  if (process.platform === 'win32') return;
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
-  const script = `
+inLongRun(opening)(
+  'works on platforms where sockets are files, and removes the files',
+  async () => {
+    if (process.platform === 'win32') return;
+    const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
+    const script = `
     import { readdirSync } from 'node:fs';
     Object.defineProperty(process, 'platform', { value: 'darwin' });
     process.env.TMPDIR = ${JSON.stringify(folder)};
@@ -470,25 +478,26 @@ inLongRun(opening)('meets its threads also where sockets are files, and leaves n
     await tango.log.append(new Uint8Array(5));
     await tango.close();
     console.log(files, readdirSync(process.env.TMPDIR).length);`;
-  try {
-    assert.is(await runScript(script), '2 0\n');
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-});
+    try {
+      assert.is(await runScript(script), '2 0\n');
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  },
+);
 
-opening('appends before its threads are there, whatever becomes of those', async () => {
+opening('appends before its actor threads are ready, even if one is killed', async () => {
   await using tango = await open({ logBytes: 1 << 20, entryBytesMax: 4096 });
   const killed = tango.kill('housekeeper');
   assert.is(await tango.log.append(new Uint8Array(5)), 0);
   await killed;
-  // A thread can attach once it has met the successor.
+  // attach() completes once the thread has connected to the replacement housekeeper.
   await using other = await attach(tango.handle);
   assert.is(await other.log.append(new Uint8Array(5)), 1);
 });
 
 inLongRun(opening)(
-  'lets the process exit although a thread has ended before it was ready',
+  'lets the process exit if an actor thread exits before it is ready',
   async () => {
     const script = `${OPEN_SMALL}
     await tango.kill('housekeeper');
@@ -497,7 +506,7 @@ inLongRun(opening)(
   },
 );
 
-opening('does nothing on import', async () => {
+opening('has no side effects on import', async () => {
   const script = `
     const seen = () => process.getActiveResourcesInfo().filter((one) => !/TTY|Pipe/.test(one));
     const before = JSON.stringify(seen());
@@ -513,11 +522,11 @@ const NEEDS: Record<string, (tango: Tango) => unknown> = {
   'it begins to fill': ({ log }) => {
     for (let i = 0; i < 200; i++) log.appendSync(new Uint8Array(32 * KIB));
   },
-  'its actors are asked': (tango) => tango.actorStats(),
+  'actor statistics are read': (tango) => tango.actorStats(),
 };
 
 for (const [when, need] of Object.entries(NEEDS)) {
-  opening(`the threads of a log have started once ${when}`, async () => {
+  opening(`starts the actor threads when ${when}`, async () => {
     let started = 0;
     const count = (): void => void started++;
     subscribe('worker_threads', count);

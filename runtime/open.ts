@@ -38,8 +38,12 @@ type ClassOf<T extends Tango> = new (parts: TangoParts) => T;
 /** The functions that undo the steps taken so far. They run in reverse order if a later step fails. */
 type Cleanups = (() => unknown)[];
 
+/** The options of {@link attach}. */
 export interface AttachOptions {
-  /** How the calling thread reaches the log. Defaults to the `link` that the log was opened with. */
+  /**
+   * How the calling thread reaches the sequencer and the storage units. See {@link LinkKind}.
+   * @default The `link` that the log was opened with.
+   */
   readonly link?: LinkKind | undefined;
 }
 
@@ -84,7 +88,7 @@ function installFirstProjection({ memory, options, startsEmpty }: Backend): void
   const { storageUnits, replicas } = options;
   const sequencer = options.sequencer ? sequencerActor(0) : NO_SEQUENCER;
   const installed = memory.layoutStore.propose(firstProjection(storageUnits, replicas, sequencer));
-  assert(installed === 'written', 'the layout store of a new log is empty');
+  assert(installed === 'written', 'the layout store of a new log must be empty');
   // The sequencer of any other log is built from the existing entries, in continueLog().
   if (options.sequencer && startsEmpty) memory.sequencer.setBuilt(1);
   settle(memory.homes, placeActors(hostingThreads(options), storageUnits));

@@ -1,4 +1,4 @@
-/** For experiments: which thread serves what, and how to stop it. */
+/** Finds the thread that hosts a component of the log, for `tango.kill()` and `tango.stall()`. */
 
 import { homeIndexOf, unitActor } from '../actors/actor-ids.ts';
 import { gatewayThread, journalThread } from '../actors/placement.ts';
@@ -9,10 +9,16 @@ import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { LogAccess } from './log/log-access.ts';
 import type { TangoParts } from './tango-handle.ts';
 
-/** A number: a storage unit. `journal` and `gateway`: of a log on disk, or that processes share. */
+/**
+ * A component of the log whose thread {@link Tango.kill} and {@link Tango.stall} can target. A number is
+ * the id of a storage unit. Only a log on disk has a `'journal'`, and only a log in etcd has a `'gateway'`.
+ */
 export type ServedBy = 'sequencer' | 'housekeeper' | 'journal' | 'gateway' | number;
 
-/** The thread, and what the owner can stop it by. ERR_UNSUPPORTED, ERR_INVALID_ARGUMENT. */
+/**
+ * Returns the thread that hosts `what`, and the actor system that can stop the thread. Throws
+ * ERR_UNSUPPORTED in any thread but the owner, and ERR_INVALID_ARGUMENT if no thread hosts `what`.
+ */
 export function serving({ link, system }: TangoParts, what: ServedBy) {
   if (system === undefined) throw notOwner();
   link.client.refreshProjection();

@@ -50,7 +50,7 @@ async function failed(promise: Promise<unknown>): Promise<TangoError> {
   return thrown as TangoError;
 }
 
-/** The error of a promise form and of a blocking form, which must be the same. */
+/** Asserts that every call, whether async or blocking, fails with the error `code`. */
 async function refused(code: string, ...calls: (() => unknown)[]): Promise<void> {
   for (const call of calls) {
     const error = await failed(new Promise((resolve) => resolve(call())));
@@ -58,7 +58,7 @@ async function refused(code: string, ...calls: (() => unknown)[]): Promise<void>
   }
 }
 
-/** Of a client that dies with it: a hole in the stream. */
+/** Takes a token for a client that never writes it, which leaves a hole in the stream. */
 function takeToken({ handle }: Tango, stream: number): void {
   const memory = new LogMemory(handle.buffers);
   const latest = new LatestProjection(memory.layoutStore);
@@ -97,7 +97,7 @@ sharedLog.after.each(async () => {
   for (const tango of opened.splice(0)) await soon('a close', tango.close());
 });
 
-sharedLog('refuses what is no position, in every call, and appends nothing', async () => {
+sharedLog('rejects an invalid position in every call, and appends nothing', async () => {
   const log = await openLog();
   const wrong: unknown[] = [-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY, -Infinity];
   wrong.push('0', '', null, undefined, true, 0n, {}, [], [0], new Date(0), () => 0);
@@ -128,7 +128,7 @@ sharedLog('refuses what is no position, in every call, and appends nothing', asy
   assert.equal(await collect(log), []);
 });
 
-sharedLog('refuses wrong payloads and appends nothing', async () => {
+sharedLog('rejects invalid payloads and appends nothing', async () => {
   const log = await openLog();
   const detached = new Uint8Array(8);
   structuredClone(detached, { transfer: [detached.buffer] });
@@ -155,7 +155,7 @@ sharedLog('refuses wrong payloads and appends nothing', async () => {
   assert.equal(await collect(log), []);
 });
 
-sharedLog('refuses wrong streams and options and appends nothing', async () => {
+sharedLog('rejects invalid streams and options and appends nothing', async () => {
   const log = await openLog();
   const payload = bytes('x');
   const streams: unknown[] = [1, '1', null, {}, new Set([1]), new Int32Array([1])];
@@ -212,7 +212,7 @@ sharedLog('refuses wrong streams and options and appends nothing', async () => {
   assert.equal(await collect(log), []);
 });
 
-sharedLog('takes every kind of Uint8Array, of 0 to entryBytesMax bytes', async () => {
+sharedLog('accepts every kind of Uint8Array from 0 to entryBytesMax bytes', async () => {
   const log = await openLog();
   const big = Uint8Array.from({ length: MAX }, (_, i) => i * 7);
   const shared = new Uint8Array(new SharedArrayBuffer(300)).fill(9);
@@ -243,7 +243,7 @@ sharedLog('takes every kind of Uint8Array, of 0 to entryBytesMax bytes', async (
   }
 });
 
-sharedLog('has copied the payload and the streams when append returns', async () => {
+sharedLog('copies the payload and the streams before append returns', async () => {
   for (const storageUnits of [2, 4]) {
     const log = await openLog({ ...SMALL, storageUnits });
     for (const payload of [1, 60, 1000, MAX].flatMap((n) => [new Uint8Array(n), Buffer.alloc(n)])) {
@@ -265,7 +265,7 @@ sharedLog('has copied the payload and the streams when append returns', async ()
   }
 });
 
-sharedLog('numbers the appends of a writer', async () => {
+sharedLog('gives the appends of a writer increasing sequence numbers', async () => {
   const log = await openLog();
   const writers = [];
   for (let i = 0; i < 3; i++) {
@@ -278,7 +278,7 @@ sharedLog('numbers the appends of a writer', async () => {
   assert.ok(first < second && second < third);
 });
 
-sharedLog('says ERR_UNWRITTEN at and beyond the tail, and the position stays free', async () => {
+sharedLog('throws ERR_UNWRITTEN at and beyond the tail, and leaves the position free', async () => {
   const log = await openLog();
   for (let tail = 0; tail < 3; tail++) {
     for (const position of [tail, tail + 1, tail + 5000, 2 ** 32 + tail, 2 ** 53 - 1]) {
@@ -303,7 +303,7 @@ sharedLog('says ERR_UNWRITTEN at and beyond the tail, and the position stays fre
   assert.equal(await collect(log), ['0:0', '1:1', '2:2']);
 });
 
-sharedLog('fills nothing that is written, and trims again and again', async () => {
+sharedLog('leaves written entries unchanged by fill, and allows repeated trims', async () => {
   const log = await openLog();
   await fill(log, 10);
   assert.is(textOf(await log.fill(3)), '3');
@@ -330,7 +330,7 @@ sharedLog('fills nothing that is written, and trims again and again', async () =
   assert.is(await log.append(bytes('next')), 10);
 });
 
-sharedLog('tells the same tail fast and slow when it is quiet', async () => {
+sharedLog('returns the same fast and slow tail while the log is idle', async () => {
   const shapes = [
     [1, 1],
     [2, 1],
@@ -352,7 +352,7 @@ sharedLog('tells the same tail fast and slow when it is quiet', async () => {
   }
 });
 
-sharedLog('iterates over a part of the log', async () => {
+sharedLog('iterates over a range of the log', async () => {
   const log = await openLog();
   await fill(log, 6);
   const all = ['0:0', '1:1', '2:2', '3:3', '4:4', '5:5'];
@@ -375,7 +375,7 @@ sharedLog('iterates over a part of the log', async () => {
   assert.is(seen.length, 6, 'up to the tail when it began');
 });
 
-sharedLog('skips single trimmed positions, never a trimmed prefix', async () => {
+sharedLog('skips individually trimmed positions, but fails at a trimmed prefix', async () => {
   const log = await openLog();
   await fill(log, 8);
   await log.trim(3);
@@ -392,7 +392,7 @@ sharedLog('skips single trimmed positions, never a trimmed prefix', async () => 
   assert.equal(await collect(log), ['5:5', '6:6', '7:7'], 'from the oldest');
 });
 
-sharedLog('goes on for ever when live, until its signal', async () => {
+sharedLog('continues a live iteration until its signal is aborted', async () => {
   const log = await openLog();
   await fill(log, 3);
   for (const streams of [undefined, [5]]) {
@@ -420,7 +420,7 @@ sharedLog('goes on for ever when live, until its signal', async () => {
   }
 });
 
-sharedLog('iterates over streams: entries of any of them, each once, in order', async () => {
+sharedLog('iterates over the entries of several streams in order, each entry once', async () => {
   const log = await openLog();
   const member = (i: number): number[] => [1, 2, 3].filter((stream) => i % (stream + 1) === 0);
   for (let i = 0; i < 60; i++) await log.append(bytes(`${i}`), { streams: member(i) });
@@ -471,7 +471,7 @@ sharedLog('plays a stream in order through its cursor', async () => {
   );
 });
 
-sharedLog('keeps a thousand streams apart', async () => {
+sharedLog('keeps a thousand streams separate', async () => {
   const log = await openLog();
   const count = 1000;
   const stride = 2_000_003;
@@ -493,7 +493,7 @@ sharedLog('keeps a thousand streams apart', async () => {
   assert.equal(entry.kind === 'data' && entry.streams, full.streams);
 });
 
-sharedLog('lets go of a stream reader that a trim has overtaken', async () => {
+sharedLog('fails a cursor whose unread entries have been trimmed', async () => {
   const log = await openLog();
   await fill(log, 40, { streams: [1] });
   const cursor = log.stream(1);
@@ -511,7 +511,7 @@ sharedLog('lets go of a stream reader that a trim has overtaken', async () => {
   assert.is(textOf(fresh.readnextSync()), '20');
 });
 
-sharedLog('ends an append with its signal, and the next goes on', async () => {
+sharedLog('completes the next append after others were aborted', async () => {
   const log = await openLog();
   const controller = new AbortController();
   setMaxListeners(100, controller.signal);
@@ -527,7 +527,7 @@ sharedLog('ends an append with its signal, and the next goes on', async () => {
   assert.is(textOf(await log.read(position)), 'next');
 });
 
-sharedLog('mixes blocking and promise forms with operations under way', async () => {
+sharedLog('allows blocking calls while async operations are in progress', async () => {
   const log = await openLog({ ...SMALL, logBytes: 16 * MIB });
   const expected = new Map<Position, string>();
   const pending: Promise<void>[] = [];
@@ -555,7 +555,7 @@ sharedLog('mixes blocking and promise forms with operations under way', async ()
   assert.equal(await collect(log, { streams: [1] }), all);
 });
 
-sharedLog('blocks a worker like the main thread', async () => {
+sharedLog('supports blocking calls in a worker and in the main thread at once', async () => {
   const log = await openLog();
   const worker = await AttachedWorker.start(opened[0].handle);
   workers.push(worker);
@@ -571,7 +571,7 @@ sharedLog('blocks a worker like the main thread', async () => {
 
 for (const link of ['mailbox', 'direct'] as const) {
   sharedLog(
-    `a handler of playback may use the log, even if playback has waited: ${link}`,
+    `a playSync handler can use the log after playback has waited for a hole: ${link}`,
     async () => {
       const log = await openLog({ ...SMALL, link, holeFillMs: 20 });
       log.appendSync(bytes('one'), { streams: [5] });
@@ -584,7 +584,7 @@ for (const link of ['mailbox', 'direct'] as const) {
         derived.push(position, log.appendSync(bytes('derived')));
       });
       assert.equal([played, derived], [2, [0, 3, 2, 4]]);
-      // No thread is in flight for ever: sealing waits for that.
+      // Sealing waits for every flight to end, so this hangs if playback has left the thread in flight.
       await soon('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
       assert.is(await soon('an append', log.append(bytes('after'))), 5);
     },

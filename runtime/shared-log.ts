@@ -1,7 +1,4 @@
-/**
- * The shared log as an application sees it. Arguments are checked before anything is appended; every
- * call has a promise form and a blocking `Sync` twin.
- */
+/** The public API of the shared log: `tango.log`. */
 import { slowTailOf } from '../actors/log-memory.ts';
 import type { Projection } from '../actors/projection.ts';
 import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
@@ -27,43 +24,101 @@ import { StreamReader } from './log/stream-reader.ts';
 import { inTurns, runInTurns } from './log/turns.ts';
 import { changeAsAsked, checkChange, type ProjectionChange } from './recovery/asked-change.ts';
 
+/** The options of {@link SharedLog.append}. */
 export interface AppendOptions {
-  /** The streams the entry belongs to: distinct integers in [0, 2^31), at most 32. */
+  /**
+   * The streams that the entry belongs to: at most 32 distinct integers from 0 to 2^31 - 1.
+   * @default No streams.
+   */
   readonly streams?: readonly StreamId[] | undefined;
   /**
-   * If aborted before the call, nothing is appended. Later the promise rejects, but the entry may still
-   * be appended.
+   * Cancels the call with `ERR_ABORTED`. If the signal is aborted before the call, nothing is appended. If
+   * it is aborted later, the promise rejects, but the entry may still be appended.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The options of {@link SharedLog.tail}. */
 export interface TailOptions {
-  /** Ask the storage units for what is written instead of the sequencer for what is granted. */
+  /**
+   * Whether to ask the storage units instead of the sequencer. The result is then one past the highest
+   * position that has been written, rather than one past the highest position that has been granted.
+   * @default `false`
+   */
   readonly slow?: boolean | undefined;
 }
 
-/** A stream as one thread plays it. */
+/**
+ * Reads the entries of one stream in log order. {@link SharedLog.stream} creates a cursor.
+ *
+ * A cursor returns only the entries that it knows of. Call {@link sync} to find new entries, then read them
+ * with {@link readnext} or {@link playSync}.
+ */
 export interface StreamCursor {
+  /** The id of the stream that the cursor reads. */
   readonly stream: StreamId;
   /**
-   * Learns the stream's positions below the tail; returns the last one not read yet, -1 without
-   * any. Does not block. ERR_TRIMMED when unread entries were trimmed, ERR_ACTOR_EXITED.
+   * Finds the entries that have been appended to the stream so far, so that the cursor can read them.
+   *
+   * @returns The last position that the cursor knows of and has not read, or -1 if there is none.
+   * @throws `ERR_TRIMMED` if a prefix trim has removed entries that the cursor has not read.
+   * @throws `ERR_UNSUPPORTED` if the log has no sequencer.
+   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the sequencer does not respond.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   sync(): Promise<Position>;
-  /** Blocks. */
+  /** Finds the stream's new entries, and blocks the thread until it has done so. See {@link sync}. */
   syncSync(): Position;
-  /** The next known entry in log order, junk skipped, undefined at the end of what is known. */
+  /**
+   * Reads the next entry that the cursor knows of. Skips junk and individually trimmed positions.
+   *
+   * @returns The entry, or `undefined` if all the entries found by {@link sync} have been read.
+   * @throws `ERR_TRIMMED` if a prefix trim has removed the entry.
+   * @throws `ERR_CLOSED` if the log is closed.
+   */
   readnext(): Promise<DataEntry | undefined>;
-  /** Blocks only for an entry that its writer has not finished, up to `holeFillMs`. */
+  /**
+   * Reads the next entry that the cursor knows of, synchronously. Blocks only if the entry is still being
+   * written, for up to `holeFillMs`. See {@link readnext}.
+   */
   readnextSync(): DataEntry | undefined;
   /**
-   * Hands every known entry to `handler` in log order, junk skipped; returns how many. The entry and its
-   * payload are valid during the call only: nothing is allocated per entry. If the handler throws, the entry
-   * counts as not read. Blocks only for an entry that its writer has not finished. ERR_TRIMMED as readnext.
+   * Calls `handler` with every unread entry that the cursor knows of, in log order. Skips junk. Blocks only
+   * if an entry is still being written.
+   *
+   * Nothing is allocated per entry: the entry and its payload are valid only until `handler` returns. If
+   * `handler` throws, the error is passed on and the entry remains unread.
+   *
+   * @returns The number of entries passed to `handler`.
+   * @throws `ERR_TRIMMED` if a prefix trim has removed an unread entry.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * for (const text of ['a', 'bc']) await tango.log.append(Buffer.from(text), { streams: [7] });
+   * const cursor = tango.log.stream(7);
+   * await cursor.sync();
+   * let bytes = 0;
+   * const count = cursor.playSync((entry) => (bytes += entry.payload.length));
+   * console.log(count, bytes); // 2 3
+   * ```
    */
   playSync(handler: (entry: PlayedEntry) => void): number;
 }
 
+/**
+ * The shared log beneath the objects: a totally ordered sequence of byte entries that all threads can
+ * append to and read. Get it from {@link Tango.log}. See docs/guides/log.md.
+ *
+ * Arguments are validated before anything is appended. Every async call has a blocking `Sync` variant,
+ * except `entries` and `reconfigure`.
+ *
+ * @example
+ * ```js
+ * const position = await tango.log.append(Buffer.from('hello'));
+ * const entry = await tango.log.read(position);
+ * console.log(entry.kind, Buffer.from(entry.payload).toString()); // data hello
+ * ```
+ */
 export class SharedLog {
   readonly #link: MailboxLink;
   readonly #gate: OpenGate;
@@ -76,11 +131,24 @@ export class SharedLog {
   }
 
   /**
-   * Appends an entry and resolves to its position once every replica of its chain holds it. `payload`:
-   * up to `entryBytesMax` bytes, copied before the call returns. Rejects with ERR_INVALID_ARGUMENT,
-   * ERR_ENTRY_TOO_LARGE, ERR_TOO_MANY_STREAMS, ERR_LOG_FULL, ERR_CLOSED, ERR_ABORTED: nothing was
-   * appended. ERR_TIMEOUT, ERR_ACTOR_EXITED with a `position`: not known whether the entry is in the
-   * log. Does not block.
+   * Appends an entry to the log. Resolves once every replica holds the entry. In a log on disk with
+   * `durability: 'commit'`, it also waits until the entry is durable.
+   *
+   * After `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` with a `position`, the entry may or may not be in the log:
+   * read that position to find out. docs/reference/errors.md lists all the errors that leave the outcome
+   * open.
+   *
+   * @param payload At most `entryBytesMax` bytes. They are copied before the call returns.
+   * @returns The position of the entry.
+   * @throws `ERR_INVALID_ARGUMENT` if the payload is not a `Uint8Array`, or an option is invalid.
+   * @throws `ERR_ENTRY_TOO_LARGE` if the payload is longer than `entryBytesMax`.
+   * @throws `ERR_TOO_MANY_STREAMS` if the entry has more than 32 streams, or the log more than 2^20.
+   * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for the entry.
+   * @throws `ERR_DISK_FAILED` if the disk has failed.
+   * @throws `ERR_UNSUPPORTED` if the entry has streams and the log has no sequencer.
+   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the log does not respond.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   append(payload: Uint8Array, options: AppendOptions = NO_OPTIONS): Promise<Position> {
     try {
@@ -99,7 +167,7 @@ export class SharedLog {
         };
         const told = this.#link.kept?.after({ done, failed }) ?? { done, failed };
         this.#link.client.append(bytes, streams, false, told);
-        // If it has ended already, this cancels out its end().
+        // If the append has already completed, this cancels out the decrement in end().
         underWay.count++;
       });
       this.#link.kick();
@@ -109,7 +177,7 @@ export class SharedLog {
     }
   }
 
-  /** @internal Settles once every append() that was called before has ended, awaited or not. */
+  /** @internal Resolves once every earlier append() has completed, whether or not it was awaited. */
   async settled(): Promise<void> {
     const before = this.#underWay;
     if (before.count === 0) return;
@@ -119,7 +187,7 @@ export class SharedLog {
     });
   }
 
-  /** Like append, but blocks the calling thread and its event loop. */
+  /** Appends an entry, and blocks the thread until the entry is in the log. See {@link append}. */
   appendSync(payload: Uint8Array, options: AppendOptions = NO_OPTIONS): Position {
     const bytes = this.#checkAppend(payload, options);
     const streams = checkStreams(options.streams);
@@ -132,15 +200,24 @@ export class SharedLog {
   }
 
   /**
-   * The entry at `position`. At or beyond the tail: ERR_UNWRITTEN, and nothing is decided. Below it: waits
-   * for the writer up to `holeFillMs`, then decides. Rejects with ERR_INVALID_ARGUMENT, ERR_UNWRITTEN,
-   * ERR_CLOSED; while a hole is decided also ERR_TIMEOUT, ERR_ACTOR_EXITED, ERR_LOG_FULL.
+   * Reads the entry at a position below the tail. If the entry is still being written, waits for up to
+   * `holeFillMs` and then fills the position, as {@link fill} does.
+   *
+   * @returns The entry. Its `kind` is `'data'`, `'junk'` or `'trimmed'`.
+   * @throws `ERR_UNWRITTEN` if the position is at or beyond the tail. The position stays free.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
+   * @throws `ERR_CORRUPT` if every replica of the position is lost, or the entry is damaged on disk.
+   * @throws `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_LOG_FULL` if a hole cannot be filled.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   read(position: Position): Promise<LogEntry> {
     return inTurns(this.#read(position));
   }
 
-  /** As read; blocks only for an entry that its writer has not finished. */
+  /**
+   * Reads the entry at a position synchronously. Blocks only if the entry is still being written. See
+   * {@link read}.
+   */
   readSync(position: Position): LogEntry {
     this.#gate.check();
     checkPosition(position);
@@ -148,14 +225,16 @@ export class SharedLog {
   }
 
   /**
-   * The next free position, which is above every append that has returned; there may be holes below it.
-   * `slow`: one past the highest position written.
+   * Resolves to the tail of the log, which is the next free position. The tail is above every append that
+   * has completed. There may be holes below it.
+   *
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   tail(options: TailOptions = {}): Promise<Position> {
     return runInTurns(async () => this.tailSync(options));
   }
 
-  /** As tail. Never blocks: both tails are read from shared memory. */
+  /** Returns the next free position. It only reads shared memory, and never blocks. See {@link tail}. */
   tailSync(options: TailOptions = {}): Position {
     this.#gate.check();
     checkKeys('tail', options, ['slow']);
@@ -168,9 +247,15 @@ export class SharedLog {
   }
 
   /**
-   * Decides `position`, which must be below the tail (else ERR_UNWRITTEN): completes what a writer
-   * left, or makes it junk. Resolves to what is there from now on. Rejects with
-   * ERR_INVALID_ARGUMENT, ERR_UNWRITTEN, ERR_TIMEOUT, ERR_ACTOR_EXITED, ERR_LOG_FULL, ERR_CLOSED.
+   * Decides the contents of a position without waiting for its writer. A partly written entry is completed,
+   * an unwritten position becomes junk, and a complete entry stays as it is.
+   *
+   * @returns The entry that the position holds from now on.
+   * @throws `ERR_UNWRITTEN` if the position is at or beyond the tail.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
+   * @throws `ERR_LOG_FULL` if a replica has no space for the entry.
+   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if a storage unit does not respond.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   fill(position: Position): Promise<LogEntry> {
     return runInTurns(async () =>
@@ -178,49 +263,74 @@ export class SharedLog {
     );
   }
 
-  /** As fill; blocks. */
+  /** Decides the contents of a position, and blocks the thread until that is done. See {@link fill}. */
   fillSync(position: Position): LogEntry {
     return shown(this.#runSync(this.#belowTail(position, decidePosition)));
   }
 
   /**
-   * Forgets one position below the tail (else ERR_UNWRITTEN), on every replica; an undecided one is
-   * decided first. It may be repeated. ERR_UNSUPPORTED: the entry is one of objects, which
-   * `tango.forget` trims. Other errors as fill.
+   * Removes the entry at one position from every replica. The position then reads as `'trimmed'`. An
+   * unwritten position is filled first. Trimming a position again has no effect.
+   *
+   * @throws `ERR_UNSUPPORTED` if the entry holds changes of objects. Use {@link Tango.forget} instead.
+   * @throws `ERR_UNWRITTEN` if the position is at or beyond the tail.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
+   * @throws `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_LOG_FULL` as for {@link fill}.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {
     return runInTurns(async () => this.#run(this.#belowTail(position, trimEntry)));
   }
 
-  /** As trim; blocks. */
+  /** Removes the entry at one position, and blocks the thread until that is done. See {@link trim}. */
   trimSync(position: Position): void {
     this.#runSync(this.#belowTail(position, trimEntry));
   }
 
   /**
-   * Forgets every position below `position` (exclusive); their memory is used again. `position` may
-   * be the tail, but not beyond (ERR_UNWRITTEN). Repeating it, or trimming less than before,
-   * changes nothing. Rejects with ERR_INVALID_ARGUMENT, ERR_TIMEOUT (it may be partly done),
-   * ERR_ACTOR_EXITED, ERR_CLOSED; of a log that is kept on disk with ERR_UNSUPPORTED if there are entries of
-   * objects, which `tango.forget` trims.
+   * Removes every entry below a position, so that the space can be reused. Trimming the same prefix again,
+   * or a shorter prefix, has no effect.
+   *
+   * @param position The end of the prefix, exclusive. It may be the tail.
+   * @throws `ERR_UNSUPPORTED` if the log is on disk or in etcd, and the prefix holds changes of objects.
+   *   Use {@link Tango.forget} instead.
+   * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
+   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if a storage unit does not respond. The trim may be partly
+   *   done.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   trimPrefix(position: Position): Promise<void> {
     return runInTurns(async () => this.#run(this.#prefix(position)));
   }
 
-  /** As trimPrefix; blocks. */
+  /** Removes every entry below a position, and blocks until that is done. See {@link trimPrefix}. */
   trimPrefixSync(position: Position): void {
     this.#runSync(this.#prefix(position));
   }
 
   /**
-   * Entries in log order from `from` (inclusive; default: the oldest not trimmed) up to `to` (exclusive,
-   * at most the tail; default: the tail when the iteration begins; with `live` it ends only with
-   * return() and close()), junk skipped. `streams`: only entries of any of these, each once. Positions
-   * trimmed one by one are skipped; when a prefix trim has passed entries not yet delivered, the
-   * iteration rejects with ERR_TRIMMED: never a gap. Rejects with ERR_ABORTED, ERR_ACTOR_EXITED,
-   * ERR_TIMEOUT, and with ERR_CLOSED unless it is live; wrong options throw at once. Each iterator
-   * starts from the beginning. A live iteration that waits keeps the thread alive.
+   * Iterates over the data entries of the log, or of some of its streams, in log order. Junk and
+   * individually trimmed positions are skipped. Each iterator starts again at `from`.
+   *
+   * A live iteration keeps the thread alive while it waits. If `historyBytes` is set, automatic trims
+   * retain the entries that an open iteration has yet to read.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The call itself throws, not the iteration.
+   * @throws `ERR_TRIMMED` if a prefix trim removes entries before they are read, so there is never a silent
+   *   gap.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if the log does not respond.
+   * @throws `ERR_CLOSED` if the log is closed. A live iteration that has started ends without an error
+   *   instead.
+   * @example
+   * ```js
+   * await tango.log.append(Buffer.from('first'));
+   * await tango.log.append(Buffer.from('second'), { streams: [7] });
+   * for await (const { position, payload } of tango.log.entries({ streams: [7] })) {
+   *   console.log(position, Buffer.from(payload).toString()); // 1 second
+   * }
+   * ```
    */
   entries(options: EntriesOptions = {}): AsyncIterable<DataEntry> {
     this.#gate.check();
@@ -233,8 +343,19 @@ export class SharedLog {
   }
 
   /**
-   * A cursor on one stream, from `from` (inclusive; default: the oldest entry not trimmed). A
-   * client need not play a stream to append to it.
+   * Creates a cursor that reads one stream. A thread needs no cursor to append to a stream.
+   *
+   * @param from The first position to read, inclusive. Defaults to the oldest entry that is not trimmed.
+   * @throws `ERR_INVALID_ARGUMENT` if the stream id or the position is invalid.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * await tango.log.append(Buffer.from('hello'), { streams: [7] });
+   * const cursor = tango.log.stream(7);
+   * await cursor.sync();
+   * console.log((await cursor.readnext()).position); // 0
+   * console.log(await cursor.readnext()); // undefined
+   * ```
    */
   stream(stream: StreamId, from?: Position): StreamCursor {
     this.#gate.check();
@@ -254,7 +375,12 @@ export class SharedLog {
     };
   }
 
-  /** The projection this thread acts under: a copy. */
+  /**
+   * Returns a copy of the latest projection that this thread knows. The projection says which chain of
+   * storage units holds which positions.
+   *
+   * @throws `ERR_CLOSED` if the log is closed.
+   */
   projection(): Projection {
     this.#gate.check();
     this.#link.client.refreshProjection();
@@ -262,12 +388,22 @@ export class SharedLog {
   }
 
   /**
-   * Changes the projection while the log is used and resolves to the one in which it holds. `remove`: a
-   * storage unit leaves its chains; a spare replaces it. `add`: storage units take part from the tail
-   * on, and no unit is sealed for it. `sequencer`: 'replace' names a new one, 'none' goes on without.
-   * Any number of threads may reconfigure at once. Rejects with ERR_INVALID_ARGUMENT (also for the last
-   * replica of a position), ERR_LOG_FULL (no memory for further units, `spareUnits`), ERR_TIMEOUT,
-   * ERR_CLOSED. Does not block.
+   * Adds or removes storage units, or replaces the sequencer, while the log is in use. Any number of
+   * threads may reconfigure at the same time.
+   *
+   * @returns The projection in which the change has taken effect.
+   * @throws `ERR_INVALID_ARGUMENT` if the change is invalid, or would remove the last replica of a
+   *   position.
+   * @throws `ERR_LOG_FULL` if there are too few spare units to add (see {@link OpenOptions.spareUnits}), or
+   *   the log has no space for another projection.
+   * @throws `ERR_UNSUPPORTED` if units are added to a log in etcd.
+   * @throws `ERR_TIMEOUT` if the reconfiguration takes too long. It may still have taken effect.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const { ranges } = await tango.log.reconfigure({ add: 2 });
+   * console.log(ranges.at(-1).extents.length); // 2
+   * ```
    */
   reconfigure(change: ProjectionChange): Promise<Projection> {
     return runInTurns(async () => {
@@ -277,7 +413,7 @@ export class SharedLog {
     });
   }
 
-  /** Reused by every appendSync, since a thread has only one under way. */
+  /** Reused by every appendSync(), since a thread runs only one blocking append at a time. */
   readonly #outcome = new Settled<Position>();
 
   async #read(position: Position): Promise<LogEntry> {
@@ -326,7 +462,7 @@ export class SharedLog {
   }
 }
 
-/** Appends that have begun and not ended. */
+/** Counts the appends that have started and not yet completed. */
 class UnderWay {
   count = 0;
   onEnd: (() => void) | undefined;

@@ -1,4 +1,4 @@
-/** The handle by which further threads attach to an open log. */
+/** The handle with which other threads attach to an open log. */
 import { types } from 'node:util';
 import type { ActorSystem } from '../actors/actor-system.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
@@ -12,17 +12,24 @@ import type { LogThreadData } from './log-worker.ts';
 import type { OpenOptions } from './options/open-options.ts';
 
 /**
- * What another thread needs to attach: structured-cloneable, valid in this process only. Pass it
- * as it is, for example in `workerData`.
+ * An opaque reference to an open log, which another thread passes to {@link attach}. Get it from {@link
+ * Tango.handle}, and send it unchanged in `workerData` or with `postMessage`. It refers to shared memory,
+ * so it is valid only in this process and does not survive conversion to JSON.
  */
 export interface TangoHandle extends BackendHandle {
+  /** @internal Marks the object as a handle. */
   readonly tangolog: 1;
+  /** @internal The log's shared memory. */
   readonly buffers: LogBuffers;
+  /** @internal The default link of attached threads. */
   readonly link: LinkKind;
+  /** @internal The timeouts of all log clients. */
   readonly times: ClientTimes;
-  /** The trigger of OpenOptions.compaction, or 0. */
+  /** @internal The value of `compaction.trigger`, or 0 if compaction is off. */
   readonly compactAt: number;
+  /** @internal The socket at which a thread registers with the owner. */
   readonly registrar: SocketAddress;
+  /** @internal The socket through which the monitor detects that a thread has exited. */
   readonly watch: SocketAddress;
 }
 
@@ -39,7 +46,7 @@ const BUFFERS = [
   'usage',
 ] as const;
 
-/** Enough to recognise a handle, and one that went through JSON. */
+/** Throws ERR_INVALID_ARGUMENT unless `handle` has the shape of a handle. Also detects a JSON copy. */
 export function checkHandle(handle: unknown): asserts handle is TangoHandle {
   const { tangolog, buffers, times, registrar, watch } = (handle ?? {}) as Partial<TangoHandle>;
   const whole =
@@ -57,8 +64,8 @@ function adviceOn(handle: unknown): string {
   const { tangolog, handle: inner } = (handle ?? {}) as { tangolog?: unknown; handle?: unknown };
   if (inner !== undefined) return 'did you mean its property `handle`?';
   if (tangolog === undefined) return 'pass `tango.handle`, for example in `workerData`';
-  // JSON and other processes get copies of memory that threads share.
-  return 'by `workerData` or `postMessage`; this one went through JSON, or is of another process';
+  // JSON and messages to other processes copy the buffers, so the memory is no longer shared.
+  return 'pass it in `workerData` or with `postMessage`; this one went through JSON, or is from another process';
 }
 
 /** What open() and attach() pass to the constructor of Tango. */
@@ -76,7 +83,8 @@ export interface TangoParts {
     readonly reopen: (options: OpenOptions) => Promise<unknown>;
   };
   readonly watched: Watched;
-  /** For attached threads. Needs no event loop. */
+  /** Returns whether the owner has exited. Only attached threads have it. It works in a blocked thread. */
   readonly isOwnerGone?: () => boolean;
+  /** Stops the log if this thread is the owner, and otherwise gives up the thread's index. */
   readonly closeShared: () => Promise<void>;
 }

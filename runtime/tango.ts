@@ -1,4 +1,4 @@
-/** One thread's access to a log. */
+/** One thread's connection to a log: the base class of the public `Tango`, without the built-in objects. */
 
 import type { ActorThreadStats } from '../actors/actor-thread.ts';
 import type { ThreadCounter } from '../actors/thread-counters.ts';
@@ -37,12 +37,16 @@ import {
 } from './stats/tango-stats.ts';
 import type { TangoHandle, TangoParts } from './tango-handle.ts';
 
-/** close() waits this long for operations under way. */
+/** The longest time that close() waits for operations in progress. */
 const DRAIN_MS_MAX = 5000;
 
 export class Tango implements AsyncDisposable {
-  /** Structured-cloneable: `new Worker(file, { workerData: { tango: tango.handle } })`. */
+  /**
+   * The handle that other threads pass to {@link attach}. It is structured-cloneable: `new Worker(file, {
+   * workerData: { handle: tango.handle } })`.
+   */
   declare readonly handle: TangoHandle;
+  /** The shared log beneath the objects, for appending and reading raw entries. */
   readonly log: SharedLog;
   readonly #parts: TangoParts;
   readonly #gate: OpenGate;
@@ -51,12 +55,12 @@ export class Tango implements AsyncDisposable {
   /** @internal */
   protected readonly stateSizes: StateSizes;
   readonly #waiting: WaitingClient;
-  /** What earlier tenants of this thread's index have counted. */
+  /** The counters left by earlier threads with this thread's index. stats() subtracts them. */
   readonly #countedBefore: Readonly<Record<ThreadCounter, number>>;
   #closed: Promise<void> | undefined;
-  /** Closed by its owner, or moved: what is under way does not get into it any more. */
+  /** Set if the owner has closed or migrated the log, so that pending operations cannot complete. */
   #hasEnded = false;
-  /** Calls of several steps, between which the log does not know that they are under way. */
+  /** The number of multi-step calls in progress. Between two steps, the log client looks idle. */
   #stepping = 0;
   readonly #left = new AbortController();
 
@@ -64,7 +68,8 @@ export class Tango implements AsyncDisposable {
   constructor(parts: TangoParts, types: readonly ObjectType<unknown>[] = []) {
     const { link, memory, handle } = parts;
     this.#parts = parts;
-    // Threads that attach need the monitor. An own property, since programs copy and spread it.
+    // Reading the handle starts the actor threads, because threads that attach need the monitor. It is an
+    // own property because programs copy and spread the instance.
     const get = (): TangoHandle => {
       parts.system?.begin();
       return handle;
@@ -91,12 +96,20 @@ export class Tango implements AsyncDisposable {
   async settleIn(): Promise<void> {}
 
   /**
-   * The object of that name: its view in this thread, the same one each time. Creates it where there is
-   * none; a name has one type until it is dropped. Plays the object's history first. Rejects with
-   * ERR_TYPE_MISMATCH (the name, or the open object, is of another type), ERR_INVALID_ARGUMENT,
-   * ERR_TRIMMED (the log does not reach back to the beginning), ERR_LOG_FULL, ERR_CLOSED. `options` are
-   * passed to the class as `binding.options`; for an object that is already open they must be the same
-   * (ERR_INVALID_ARGUMENT). Throws ERR_UNSUPPORTED in the body of a transaction. Does not block.
+   * Opens an object of the given class by name, and creates it if it does not exist. Resolves to this
+   * thread's view of the object once the view is up to date. Every call with the same name returns the same
+   * view. A name has one type until it is dropped. See docs/guides/objects.md.
+   *
+   * @param type A subclass of {@link TangoObject}.
+   * @param options Passed to the class as `binding.options`. If the object is already open in this thread,
+   *   they must match the options that it was opened with.
+   * @throws `ERR_TYPE_MISMATCH` if the name belongs to an object of another type, or is open as another
+   *   class.
+   * @throws `ERR_INVALID_ARGUMENT` if an argument is invalid, or the options do not match.
+   * @throws `ERR_TRIMMED` if entries that are needed to rebuild the object have been trimmed.
+   * @throws `ERR_LOG_FULL` if there is no space to create the object.
+   * @throws `ERR_UNSUPPORTED` inside a transaction.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     this.#follower.begin();
@@ -104,53 +117,96 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Ends the object of that name, of any type, in every thread; resolves to whether there was one. From then
-   * on its state and its history cost nothing, and the name may be given again, also to another type. Further
-   * calls of the object get ERR_DROPPED, and so do those that wait in it; a change that was under way may be
-   * told as made. `at(position)` has it as it was, as far as the log reaches, and feeds tell its changes.
-   * What threads held in it, as ephemeral nodes, is gone. Of locks there is nothing to drop: see TangoLock.
-   * Rejects with ERR_INVALID_ARGUMENT, ERR_CLOSED, ERR_TIMEOUT, and with ERR_UNSUPPORTED in the body of a
-   * transaction.
+   * Deletes an object of any type, for all threads. Its state no longer takes up space, and its name can be
+   * reused, even for another type. Locks cannot be dropped: see {@link TangoLock}.
+   *
+   * Later calls on the object, and calls that are waiting on it, fail with `ERR_DROPPED`. A change that was
+   * in progress may still be reported as successful. Ephemeral nodes in the object are deleted with it.
+   * Until the log is trimmed, {@link at} still shows the object as it was, and {@link changes} still
+   * reports its changes.
+   *
+   * @returns True if the object existed.
+   * @throws `ERR_INVALID_ARGUMENT` if the name is invalid.
+   * @throws `ERR_UNSUPPORTED` inside a transaction.
+   * @throws `ERR_TIMEOUT` if the log does not respond.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   drop(name: string): Promise<boolean> {
     return this.#views.drop(name);
   }
 
-  /**
-   * Runs `body` as a transaction and resolves to what it returns: all of its changes, in any number of
-   * objects, take effect at one place in the log, and only if nothing that it read has changed up to there:
-   * strict serializability. The body sees one snapshot, with everything that this thread has changed before
-   * the call, and its own changes; it runs at once or after the calls before it, and again after a conflict;
-   * if it throws, nothing is changed. It must not await: an async function is refused (ERR_ASYNC_TRANSACTION)
-   * and not run. A body that changes nothing appends nothing. Within another body it becomes part of that
-   * transaction. Rejects with ERR_CONFLICT after `retries` (100), ERR_ENTRY_TOO_LARGE, ERR_TOO_MANY_STREAMS
-   * (more than 32 objects changed), ERR_LOG_FULL, ERR_ABORTED, ERR_CLOSED, ERR_TIMEOUT.
-   */
+  /** @internal This overload makes an async function a type error. */
   transact<T>(body: AsyncBody<T>, options?: TransactOptions): AsyncBodyRefused;
+  /**
+   * Runs a function as a transaction, and resolves to the function's result. All of its changes, to any
+   * number of objects, take effect atomically, and only if nothing that it read has changed in the
+   * meantime. Transactions are strictly serializable. See docs/guides/transactions.md.
+   *
+   * The function sees one snapshot, which includes this thread's earlier changes, plus its own changes. It
+   * runs immediately, or after this thread's pending calls, and runs again after a conflict. If it throws,
+   * nothing is changed and the call rejects with that error. A transaction that changes nothing appends
+   * nothing. A nested transaction becomes part of the outer transaction.
+   *
+   * @param body A synchronous function. Use the `Sync` variants of methods in it.
+   * @throws `ERR_CONFLICT` if the transaction still conflicts after `retries` retries (100 by default).
+   * @throws `ERR_ASYNC_TRANSACTION` if the function is `async` or returns a promise. Nothing is changed.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or a `readOnly` transaction makes a change.
+   * @throws `ERR_TOO_MANY_STREAMS` if the transaction changes more than 32 objects.
+   * @throws `ERR_ENTRY_TOO_LARGE` if its changes are too large.
+   * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for its changes.
+   * @throws `ERR_ABORTED` if the signal is aborted before an attempt.
+   * @throws `ERR_TIMEOUT` if the log does not respond.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const accounts = await tango.map('accounts');
+   * await accounts.set('ann', 100);
+   * await tango.transact(() => {
+   *   accounts.setSync('ann', accounts.get('ann') - 30);
+   *   accounts.setSync('bob', (accounts.get('bob') ?? 0) + 30);
+   * });
+   * console.log(accounts.get('ann'), accounts.get('bob')); // 70 30
+   * ```
+   */
   transact<T>(body: () => T, options?: TransactOptions): Promise<T>;
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> | AsyncBodyRefused {
     return this.#views.transactions.transact(body, options);
   }
 
-  /** Like transact; blocks. */
+  /** Runs a transaction, and blocks the thread until it has committed. See {@link transact}. */
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     return this.#views.transactions.transactSync(body, options);
   }
 
   /**
-   * Brings every view of this thread up to date with everything that had returned before the call, in
-   * any thread; resolves to the position up to which the views are current, exclusive. Does not block.
+   * Brings all of this thread's objects up to date. Afterwards they reflect every change that completed
+   * before the call, in any thread. For a log in etcd this costs one round trip, and includes the changes
+   * of other processes.
+   *
+   * @returns The position up to which the objects are current, exclusive.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   sync(): Promise<number> {
     return this.#views.sync();
   }
 
   /**
-   * Waits until `read`, which looks at objects of this thread, returns something other than undefined,
-   * and resolves to that. It is called immediately, and again whenever any object may have changed; it
-   * may run a transaction, and must not await. Rejects with what it throws, ERR_ABORTED, ERR_CLOSED;
-   * throws ERR_INVALID_ARGUMENT, and ERR_UNSUPPORTED in the body of a transaction. Keeps the thread
-   * alive while it waits, and does not block.
+   * Waits until a condition on objects holds. Calls `read` immediately, and again whenever an object may
+   * have changed, until `read` returns a value other than `undefined`. Resolves to that value, or rejects
+   * with the error that `read` throws. Keeps the thread alive while it waits.
+   *
+   * @param read A synchronous function that reads this thread's objects. It may run a transaction.
+   * @throws `ERR_INVALID_ARGUMENT` if an argument is invalid.
+   * @throws `ERR_UNSUPPORTED` inside a transaction.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const config = await tango.map('config');
+   * const port = tango.until(() => config.get('port'));
+   * await config.set('port', 8080);
+   * console.log(await port); // 8080
+   * ```
    */
   until<T>(read: () => T | undefined, options: UntilOptions = {}): Promise<T> {
     checkFunction('read', read);
@@ -159,48 +215,88 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * The objects as they were at `position`, exclusive, at most the tail: read-only, consistent with each
-   * other. Rejects with ERR_TRIMMED (neither the log nor a checkpoint reaches back that
-   * far), ERR_UNWRITTEN, ERR_INVALID_ARGUMENT, ERR_CLOSED. Does not block.
+   * Opens a read-only, consistent snapshot of all objects as they were at a position.
+   *
+   * @param position The snapshot includes the changes below this position. It may be the tail.
+   * @throws `ERR_TRIMMED` if neither the log nor a checkpoint reaches back to the position.
+   * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is invalid.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   at(position: number): Promise<ObjectsAt> {
     return inTurns(Snapshot.at(this.#views, position));
   }
 
   /**
-   * Committed changes in log order, each once, those of a transaction together; from the tail on, or from
-   * `from` (inclusive). To resume after a change, pass its `{ position, index: index + 1 }`. Without `to` it
-   * ends only with return() and close(); with a `from` beyond the tail it waits until the log gets there. An
-   * iteration that waits keeps the thread alive. Rejects with ERR_TRIMMED once a trim has passed changes of
-   * its objects that were not delivered, or may have: never a gap, and what becomes of other objects does no
-   * harm; ERR_ABORTED, ERR_TIMEOUT, and ERR_CLOSED before it has reached `to`; wrong options throw at once.
+   * Returns a feed of committed changes in log order. Each change is delivered once, and the changes of a
+   * transaction are delivered together. See docs/guides/history.md.
+   *
+   * The feed starts at the tail, or at `from`. To resume after a change, pass its `{ position, index: index
+   * + 1 }` as `from`. If `from` is beyond the tail, the feed waits for the log to reach it. Without `to`,
+   * the feed runs until the loop is left, the signal is aborted or the log is closed. It keeps the thread
+   * alive while it waits. If `historyBytes` is set, automatic trims retain the changes that an open feed
+   * has yet to deliver.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid. The call itself throws, not the iteration.
+   * @throws `ERR_TRIMMED` if a trim has removed, or may have removed, undelivered changes of the feed's
+   *   objects, so there is never a silent gap. Trimmed changes of other objects do not matter.
+   * @throws `ERR_ABORTED` if the signal is aborted.
+   * @throws `ERR_TIMEOUT` if the log does not respond.
+   * @throws `ERR_CLOSED` if the log is closed before the feed has reached `to`.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * const from = await tango.sync();
+   * await users.set(1, 'ann');
+   * for await (const change of tango.changes({ from, to: await tango.sync() })) {
+   *   console.log(change.updates[0].object); // users
+   * }
+   * ```
    */
   changes(options: ChangesOptions = {}): AsyncIterable<Change> {
     return readChanges(this.#views, options);
   }
 
   /**
-   * Writes a checkpoint of every object into the log and resolves to the position that it covers, exclusive:
-   * everything below may be forgotten, views that are opened later start from it. This happens automatically
-   * unless the log was opened with `compaction: false`. Afterwards it trims the history beyond
-   * `historyBytes`. The event loop keeps turning meanwhile, but the result of checkpoint() of an
-   * object of your own is encoded in one go. Rejects with ERR_LOG_FULL, ERR_TIMEOUT, ERR_CLOSED.
+   * Writes a checkpoint of every object to the log, and then trims the history beyond `historyBytes`.
+   * Threads that open an object later start from the checkpoint, so the entries below it can be trimmed.
+   * The log writes checkpoints automatically unless it was opened with `compaction: false`.
+   *
+   * The event loop keeps running during a checkpoint, except that the result of a custom object's
+   * `checkpoint()` method is encoded in a single step.
+   *
+   * @returns The position up to which the checkpoint covers the log, exclusive.
+   * @throws `ERR_LOG_FULL` if there is no space for the checkpoint.
+   * @throws `ERR_TIMEOUT` if the log does not respond. The checkpoint may have been written.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   checkpoint(): Promise<number> {
     return inTurns(this.#views.checkpoint());
   }
 
   /**
-   * Trims the log below `position`, exclusive, as far as no object needs it: at most up to what the
-   * last checkpoint covers, and not beyond the snapshot of a transaction that runs in any thread.
-   * Entries of `log.append` in that prefix go as well. Rejects with ERR_INVALID_ARGUMENT, ERR_UNWRITTEN
-   * (beyond the tail), ERR_TIMEOUT, ERR_CLOSED.
+   * Trims the log below a position, without removing anything that objects still need. The trim stops at
+   * the position that the last checkpoint covers, and at the snapshot of any running transaction in any
+   * thread. Entries from `log.append` in the trimmed prefix are removed as well.
+   *
+   * @param position The end of the prefix to trim, exclusive.
+   * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
+   * @throws `ERR_INVALID_ARGUMENT` if the position is invalid.
+   * @throws `ERR_TIMEOUT` if the log does not respond. The trim may have taken effect.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * await users.set(1, 'ann');
+   * await tango.forget(await tango.checkpoint());
+   * console.log(users.get(1)); // ann
+   * ```
    */
   forget(position: number): Promise<void> {
     return inTurns(this.#views.forget(position));
   }
 
-  /** @internal Settles once all that was called before has taken effect or failed, awaited or not. */
+  /** @internal Resolves once every earlier call has taken effect or failed, awaited or not. */
   async settled(): Promise<void> {
     const { line } = this.#views;
     if (line.isPending) {
@@ -210,8 +306,11 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Resolves once all that has happened in the log so far, in any thread, is on the disk; at once for a log
-   * in memory alone. Rejects with ERR_DISK_FAILED, ERR_CLOSED. Does not block.
+   * Waits until every change made so far, in any thread, is durable on disk. Use it after changes with
+   * `durability: 'later'`. A log in memory or in etcd has nothing to flush.
+   *
+   * @throws `ERR_DISK_FAILED` if the disk has failed.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   flush(): Promise<void> {
     const { client } = this.#parts.link;
@@ -223,11 +322,24 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Writes a copy of the log, as it is now, into another directory, which opens as a store; resolves to the
-   * position that it reaches, exclusive. A log in memory alone can be copied as well. Until the copy is
-   * complete there is no store. All threads go on meanwhile. Rejects with ERR_INVALID_ARGUMENT (the directory
-   * cannot be used, or has a store), ERR_TRIMMED (`log.trim` or `log.trimPrefix` kept removing entries before
-   * they were copied), ERR_LOCKED, ERR_DISK_FULL, ERR_DISK_FAILED, ERR_CLOSED.
+   * Copies the current contents of the log to a directory, which can then be opened as a store. A log in
+   * memory can be backed up too. All threads can use the log during the backup. The directory contains no
+   * store until the copy is complete.
+   *
+   * @returns The position up to which the copy covers the log, exclusive.
+   * @throws `ERR_INVALID_ARGUMENT` if the directory cannot be used, or already contains a store.
+   * @throws `ERR_LOCKED` if the directory is in use.
+   * @throws `ERR_TRIMMED` if `log.trim` or `log.trimPrefix` keeps removing entries before they are copied.
+   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the copy cannot be written.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * await (await tango.map('users')).set(1, 'ann');
+   * await tango.backup('backup');
+   * const copy = await open({ directory: 'backup' });
+   * console.log((await copy.map('users')).get(1)); // ann
+   * await copy.close();
+   * ```
    */
   backup(directory: string): Promise<number> {
     return inTurns(this.#backup(directory));
@@ -243,13 +355,20 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Moves the log, with everything in it, to an etcd cluster, and resolves to the log there. All threads go
-   * on meanwhile; at the end this log is closed for each of them. If it fails, they go on here, unless the
-   * code is ERR_CLOSED: then this log is closed, and `open` with `etcd` (and `directory`) has it.
-   * Whenever the process dies, one of the two is in charge: docs/operations/etcd.md. Rejects with
-   * ERR_INVALID_ARGUMENT (also for a prefix that is used), ERR_UNSUPPORTED (in threads other than the owner,
-   * without a sequencer), ERR_TRIMMED (`log.trim` or `log.trimPrefix` ran meanwhile), ERR_CLUSTER,
-   * ERR_TIMEOUT, ERR_DISK_FULL, ERR_CLOSED.
+   * Moves the log and all of its contents to an etcd cluster. Only the thread that opened the log can
+   * migrate it. See docs/operations/etcd.md.
+   *
+   * All threads can use the log during the migration. When it completes, this log is closed for all of
+   * them. If it fails, this log stays in use, except after `ERR_CLOSED`. If the process dies at any point,
+   * exactly one of the two logs is authoritative.
+   *
+   * @returns A new instance that is connected to the log in etcd.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the prefix is already in use.
+   * @throws `ERR_UNSUPPORTED` in an attached thread, or if the log has no sequencer or is already in etcd.
+   * @throws `ERR_TRIMMED` if `log.trim` or `log.trimPrefix` runs during the migration.
+   * @throws `ERR_CLUSTER`, `ERR_TIMEOUT` or `ERR_DISK_FULL` if etcd is unreachable, too slow or full.
+   * @throws `ERR_CLOSED` if the log is closed, or has moved but could not be opened in etcd. To get a log
+   *   that has moved, call {@link open} with `etcd`, and with `directory` if the log had one.
    */
   migrate(to: MigrateOptions): Promise<this> {
     return inTurns(this.#migrate(to));
@@ -261,12 +380,12 @@ export class Tango implements AsyncDisposable {
     try {
       return (await this.#parts.owner!.reopen(next)) as this;
     } catch (cause) {
-      const text = 'the log has moved, and could not be opened there: open it with `etcd`';
+      const text = 'the log has moved to etcd but could not be opened there; open it with `etcd`';
       throw new TangoError('ERR_CLOSED', `${text}: ${(cause as Error).message}`, { cause });
     }
   }
 
-  /** @internal As migrate, but resolves to the options with which the log is opened there. */
+  /** @internal Like migrate(), but resolves to the options that open the log in etcd. */
   async moveTo(etcd: EtcdOptions): Promise<OpenOptions> {
     const { owner } = this.#parts;
     this.#gate.check();
@@ -277,25 +396,25 @@ export class Tango implements AsyncDisposable {
       migrate(this.#copied(), backend.migrationOptions(), etcd),
     );
     this.#hasEnded = true;
-    // BEFORE this thread leaves, and its lock could be broken.
+    // BEFORE this thread leaves the log, because other threads may then break its sequencer lock.
     this.#parts.memory.sequencer.lockForEver();
-    // The cluster has what the disk may lack.
+    // A failed flush does not matter: etcd has every entry.
     await this.close().catch(() => {});
     return next;
   }
 
-  /** @internal For what looks at objects without opening them. */
+  /** @internal For code that inspects objects without opening them. */
   protected get world(): Views {
     return this.#views;
   }
 
-  /** What a copy of the log needs of this thread. */
+  /** Returns what a backup or a migration needs from this thread. */
   #copied() {
     const { client } = this.#parts.link;
     return { client, run: <T>(one: Procedure<T>) => this.#step(one), holds: this.#views.holds };
   }
 
-  /** close() waits for it. */
+  /** Runs a call that consists of several procedures, and makes close() wait for all of it. */
   async #inSteps<T>(call: () => Promise<T>): Promise<T> {
     this.#gate.check();
     this.#stepping++;
@@ -307,14 +426,23 @@ export class Tango implements AsyncDisposable {
   }
 
   async #step<T>(procedure: Procedure<T>): Promise<T> {
-    // Nothing would end it.
+    // Once this thread has left the log, a procedure would never complete.
     if (this.#left.signal.aborted) throw this.#gate.closed();
     return this.#gate.run(this.#parts.link.run(procedure));
   }
 
   /**
-   * Counters, read from shared memory. Reading `memory` or `states` of the result starts measuring the
-   * objects in the background, and the first read blocks for up to 100 ms: docs/operations/metrics.md.
+   * Returns statistics about the log and this thread. They are read from shared memory, without waiting for
+   * other threads. See docs/operations/metrics.md.
+   *
+   * Reading `memory` or `states` from the result starts measuring the objects in the background. The first
+   * such read blocks for up to 100 ms.
+   *
+   * @example
+   * ```js
+   * await tango.log.append(Buffer.from('hello'));
+   * console.log(tango.stats().thread.appends); // 1
+   * ```
    */
   stats(): TangoStats {
     const { memory, link } = this.#parts;
@@ -339,9 +467,11 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Shows the log while it runs, to browsers on this machine: docs/operations/dashboard.md. Keeps no process
-   * alive, and ends with close(). Rejects with ERR_INVALID_ARGUMENT (also for a port that is not free),
-   * ERR_CLOSED.
+   * Starts a web server that shows the running log to browsers on this machine. The server does not keep
+   * the process alive, and stops when the log is closed. See docs/operations/dashboard.md.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the port is in use.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   dashboard(options: DashboardOptions = {}): Promise<Dashboard> {
     return runInTurns(async () => {
@@ -356,15 +486,24 @@ export class Tango implements AsyncDisposable {
   /** @internal */
   protected objectPages?(): Promise<ObjectPages>;
 
-  /** Figures of the actor threads; empty in every thread but the owner. */
+  /** Resolves to the statistics of each actor thread. In an attached thread, the array is empty. */
   actorStats(): Promise<readonly ActorThreadStats[]> {
     return runInTurns(async () => (await this.#parts.system?.stats()) ?? []);
   }
 
   /**
-   * For experiments: ends the thread that serves the sequencer, the housekeeping, or a storage unit (its id),
-   * wherever it stands; only the owner can. Settles after its last instruction. The log repairs itself.
-   * ERR_INVALID_ARGUMENT if no thread serves it, ERR_UNSUPPORTED in threads other than the owner.
+   * Terminates the thread that hosts a component of the log, to simulate a crash in an experiment. The
+   * thread stops wherever it is, and the log then repairs itself. Resolves once the thread has exited.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if the log has no such component, or no thread currently hosts it.
+   * @throws `ERR_UNSUPPORTED` in any thread but the one that opened the log.
+   * @throws `ERR_CLOSED` if the log is closed.
+   * @example
+   * ```js
+   * await tango.kill('sequencer');
+   * const position = await tango.log.append(Buffer.from('hello'));
+   * console.log((await tango.log.read(position)).kind); // data
+   * ```
    */
   kill(what: ServedBy): Promise<void> {
     return runInTurns(async () => {
@@ -375,8 +514,13 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * For experiments: the thread that serves it does nothing else for `ms` milliseconds, or until the
-   * monitor has it ended. Settles then. Errors as kill.
+   * Blocks the thread that hosts a component of the log, to simulate a stall in an experiment. Resolves
+   * when the time is up, or when the log detects the stall and terminates the thread.
+   *
+   * @param ms The duration of the stall, from 1 to 60,000 milliseconds.
+   * @throws `ERR_INVALID_ARGUMENT` if `ms` is out of range, or no thread hosts the component.
+   * @throws `ERR_UNSUPPORTED` in any thread but the one that opened the log.
+   * @throws `ERR_CLOSED` if the log is closed.
    */
   stall(what: ServedBy, ms: number): Promise<void> {
     return runInTurns(async () => {
@@ -388,25 +532,30 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Refuses new operations (ERR_CLOSED), waits for those under way, and releases everything. When the owner
-   * closes, the log ends for every thread. Waits until changes made with `durability: 'later'` are on disk,
-   * however slow the disk is, and rejects with ERR_DISK_FULL or ERR_DISK_FAILED if they cannot be written.
-   * May be called twice. Does not block.
+   * Closes this thread's connection to the log. If this thread opened the log, the log is closed for all
+   * threads. It is safe to call `close()` more than once.
+   *
+   * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. The
+   * call also waits until changes made with `durability: 'later'` are on disk, however long that takes.
+   *
+   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if those changes cannot be written. The log is still
+   *   closed.
    */
   close(): Promise<void> {
     if (this.#closed === undefined) {
       this.#closed = apart(() => this.#close());
-      // AFTER the changes of this turn are on their way.
+      // AFTER #close() has sent the changes that were made in this event-loop tick.
       this.#gate.close();
     }
     return this.#left.signal.aborted ? inTurns(this.#closed) : this.#closed;
   }
 
+  /** Closes the log at the end of an `await using` block. See {@link close}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  /** @internal The owner has gone: what is under way ends with ERR_CLOSED. */
+  /** @internal Called when the owner has closed the log or exited. Fails pending calls with ERR_CLOSED. */
   ownerClosed(): void {
     this.#hasEnded = true;
     removeClient(this.#waiting);
@@ -418,7 +567,7 @@ export class Tango implements AsyncDisposable {
   async #close(): Promise<void> {
     const { memory, link, owner, backendClient, closeShared } = this.#parts;
     removeClient(this.#waiting);
-    // Changes made in this turn count as under way.
+    // Changes made in this event-loop tick count as in progress, so the drain below waits for them.
     this.#follower.end();
     this.stateSizes.end();
     this.#views.close();

@@ -144,11 +144,11 @@ export type BackendThreadData =
 
 /** The fields of a TangoHandle from which an attached thread creates its BackendClient. */
 export interface BackendHandle {
-  /** Where the log lives. */
+  /** @internal Where the log lives. */
   readonly backend: 'memory' | 'disk' | 'etcd';
-  /** Whether a call waits, by default, until its result is on disk. */
+  /** @internal Whether a call waits, by default, until its result is on disk. */
   readonly waitsForDisk?: boolean;
-  /** The store's file, if attached threads may write to it. Otherwise only the journal writes for them. */
+  /** @internal The store's file, if attached threads may write to it. Otherwise the journal does. */
   readonly store?: StorePlace | undefined;
 }
 

@@ -128,7 +128,7 @@ class DiskBackend extends MemoryBackend {
   #access(): { readonly store: StorePlace; readonly waitsForDisk: boolean } {
     const { directory, durability } = this.options;
     const { file } = this.#store;
-    assert(directory !== undefined && file !== undefined, 'the store has been loaded');
+    assert(directory !== undefined && file !== undefined, 'the store must be loaded first');
     return { store: { directory, file }, waitsForDisk: durability === 'commit' };
   }
 }

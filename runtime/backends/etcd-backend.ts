@@ -79,7 +79,7 @@ class EtcdBackendClient extends MemoryBackendClient {
 
   get #processes(): ProcessTable {
     const { processes } = this.memory;
-    assert(processes !== undefined, 'a log in etcd has a process table');
+    assert(processes !== undefined, 'a log in etcd must have a process table');
     return processes;
   }
 }

@@ -1,4 +1,4 @@
-/** What the owner does when it closes a store, so that the next open finds everything and reads little. */
+/** Prepares a store at close, so that the next open finds all entries and has little to read. */
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
@@ -10,13 +10,13 @@ import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
  */
 const GARBAGE_PER_COST = 8;
 const GARBAGE_BYTES_MIN = 256 * 1024;
-/** Fewer positions than this are scanned in less time than a sync takes. */
+/** Below this many positions, the next open scans them faster than a stream checkpoint can be synced. */
 const STREAM_POSITIONS_MIN = 512;
 
-/** Starts the work. close() waits for it as for any other operation, and does not fail if it fails. */
+/** Starts the final checkpoints. close() waits for them like any operation, and ignores their failure. */
 export function prepareNextOpen({ client, compaction, hosted, link }: Views): void {
   const { sequencer } = client.memory;
-  // A store that was only read stays as it is.
+  // Write nothing if the disk rejects writes, or if the store has only been read.
   if (sequencer.refused() !== 0 || client.memory.counters.sum().appends === 0) return;
   function* prepare(): Procedure<void> {
     if (hosted.byId.size > 0) yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
@@ -26,8 +26,9 @@ export function prepareNextOpen({ client, compaction, hosted, link }: Views): vo
 }
 
 /**
- * Completes any reconfiguration that is due or under way. The journal has to fill the holes below the tail
- * when it stops, and cannot do that in a sealed log. If the repair fails, checkDurableEnd() reports the loss.
+ * Completes any reconfiguration that is due or in progress. The journal has to fill the holes below the
+ * tail when it stops, and cannot do that in a sealed log. If the repair fails, checkDurableEnd() reports
+ * the loss.
  */
 export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
   const { client } = link;

@@ -1,18 +1,18 @@
-/** Waiting for something that a signal may end. */
+/** Helpers for waits that an AbortSignal can cancel. */
 
 import { abortedError } from '../../common/arguments.ts';
 import { withCaller } from '../../common/tango-error.ts';
 import { clearTimeout, setImmediate, setTimeout, turnMs } from '../../shared-memory/real-time.ts';
 
-/** Many callers may share a signal. It has one listener for all of them: Node warns of more than ten. */
+/** One listener per signal, shared by all callers, because Node warns about more than ten listeners. */
 const listeners = new WeakMap<AbortSignal, ReturnType<typeof listen>>();
 
-/** Calls `onAbort` when the signal is raised, unless the function that is returned was called before. */
+/** Calls `onAbort` when the signal is aborted. Returns a function that cancels the subscription. */
 export function whenAborted(signal: AbortSignal | undefined, onAbort: () => void): () => void {
   if (signal === undefined) return () => {};
   const listener = listeners.get(signal) ?? listen(signal);
   const { callbacks } = listener;
-  // The same function may be passed twice.
+  // Wrap the callback, so that the set holds two elements if the same function is passed twice.
   const call = (): void => onAbort();
   callbacks.add(call);
   return () => {
@@ -35,8 +35,8 @@ function listen(signal: AbortSignal) {
 }
 
 /**
- * Settles as `result` does, or rejects with ERR_ABORTED as soon as the signal is raised; the operation
- * itself then continues, and its result is ignored.
+ * Settles like `result`, or rejects with ERR_ABORTED as soon as the signal is aborted. The operation itself
+ * is not cancelled, and its result is ignored.
  */
 export async function unlessAborted<T>(
   result: Promise<T>,
@@ -56,17 +56,17 @@ export async function unlessAborted<T>(
   }
 }
 
-/** Calls `wake` after `ms`, unless the function that is returned has been called. Keeps no thread alive. */
+/** Calls `wake` after `ms`, without keeping the thread alive. Returns a function that cancels the timer. */
 export function wakeAfter(ms: number, wake: () => void): () => void {
   const timer = setTimeout(wake, ms).unref();
   return () => clearTimeout(timer);
 }
 
-/** Settles after the event loop has had a turn. */
+/** Yields to the event loop, and resolves in its next tick. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(() => {
-      // What follows belongs to this turn, though it may ask for the time only at its end.
+      // Start timing this tick now. Otherwise it would be timed only from the first later call of turnMs().
       turnMs();
       resolve();
     });

@@ -4,11 +4,14 @@ import { STREAM_ID_MAX, STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { checkInteger, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
-/** Copies shared bytes, since another thread could change them between two replicas. */
+/**
+ * Validates a payload and returns it. A payload in shared memory is copied, because another thread could
+ * change it between the writes to two replicas.
+ */
 export function checkPayload(payload: unknown, bytesMax: number): Uint8Array {
   if (!types.isUint8Array(payload)) throw invalid('payload', payload, 'a Uint8Array');
   if (payload.length === 0 && payload.byteOffset === 0 && isDetached(payload.buffer)) {
-    throw invalid('payload', payload, 'on a buffer that is not detached');
+    throw invalid('payload', payload, 'backed by a buffer that is not detached');
   }
   if (payload.length > bytesMax) {
     const text = `payload must be at most ${bytesMax} bytes: payload.length=${payload.length}`;
@@ -19,7 +22,7 @@ export function checkPayload(payload: unknown, bytesMax: number): Uint8Array {
 
 function isDetached(buffer: ArrayBufferLike): boolean {
   try {
-    // Throws for a detached buffer.
+    // The constructor throws for a detached buffer.
     return new Uint8Array(buffer).length < 0;
   } catch {
     return true;
@@ -32,7 +35,7 @@ export function checkStreams(streams: unknown): readonly number[] {
   if (streams === undefined) return NO_STREAMS;
   if (!Array.isArray(streams)) throw invalid('streams', streams, 'an array of stream ids');
   if (streams.length > STREAMS_PER_ENTRY_MAX) {
-    const most = `an entry belongs to at most ${STREAMS_PER_ENTRY_MAX} streams`;
+    const most = `an entry can belong to at most ${STREAMS_PER_ENTRY_MAX} streams`;
     throw new TangoError('ERR_TOO_MANY_STREAMS', `${most}: streams.length=${streams.length}`);
   }
   for (let i = 0; i < streams.length; i++) {

@@ -1,14 +1,14 @@
-/** Appends as steps of a procedure. */
+/** Appends entries from within a procedure. */
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position, StreamId } from './log-entry.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 const POLL_MS = 0.05;
-/** A cluster takes a while to answer, and a checkpoint has many parts. */
+/** The most concurrent appends to etcd. A round trip is slow, and a checkpoint consists of many entries. */
 const UNDER_WAY_MAX = 64;
 
-/** Several appends at a time. Their positions may be in another order than the calls. */
+/** Runs several appends concurrently. Their positions may be in a different order than the calls. */
 export class EntryAppends {
   readonly #client: LogAccess;
   readonly urgent: boolean;
@@ -16,17 +16,18 @@ export class EntryAppends {
   #underWay = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  /** `urgent`: see Appended. */
+  /** @param urgent See Appended.urgent. */
   constructor(client: LogAccess, urgent = true) {
     this.#client = client;
     this.urgent = urgent;
-    // Within a process there is nothing to wait for.
+    // A local append has no network latency to hide, so one at a time is enough.
     this.#underWayMax = client.memory.capabilities.appendsLocally ? 1 : UNDER_WAY_MAX;
   }
 
   /**
-   * Appends a copy of the payload; `appended` learns its position, at the latest before end() has ended.
-   * Throws as end().
+   * Starts appending a copy of the payload. Throws if any append has failed.
+   *
+   * @param appended Called with the entry's position, at the latest before end() returns.
    */
   *add(
     payload: Uint8Array,
@@ -50,14 +51,14 @@ export class EntryAppends {
     if (this.#failure !== undefined) yield* this.end();
   }
 
-  /** Ends once every replica holds each entry. Throws what any of the appends has failed with. */
+  /** Waits until every entry is on all of its replicas. Throws the error of the first append that failed. */
   *end(): Procedure<void> {
     while (this.#underWay > 0) yield* pause(POLL_MS);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 }
 
-/** For the log's own work: ends once every replica holds the entry. */
+/** Appends an entry for the log's internal use, and waits until every replica holds it. */
 export function* appendSystemEntry(client: LogAccess, payload: Uint8Array): Procedure<void> {
   const appends = new EntryAppends(client);
   yield* appends.add(payload, [], EntryKind.SYSTEM, () => {});

@@ -1,25 +1,25 @@
-/** Applies `logBytes` to the entries of `log.append`. Checkpoints and the log's own entries are exempt. */
+/** Applies `logBytes` to the entries of `log.append`. Checkpoints and internal entries are exempt. */
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { describeSizes } from './log-space.ts';
 import { Look } from './look.ts';
 
-/** The share of the limit, and of the positions, that these entries may fill. The rest is for objects. */
+/** The fraction of the bytes and positions that `log.append` may use. The rest is reserved for objects. */
 export const APPEND_SHARE = 15 / 16;
 
 export class AppendLimit {
   readonly #client: LogAccess;
-  /** The bytes that this thread may append before it checks again. */
+  /** The bytes that this thread may append before it checks the shared usage again. */
   #credit = 0;
-  /** Every position below it is trimmed or junk. */
+  /** The position from which usage is counted. Every position below it is trimmed or junk. */
   #start: Position = 0;
 
   constructor(client: LogAccess) {
     this.#client = client;
   }
 
-  /** Returns ERR_LOG_FULL if an entry that takes `bytes` would exceed the limit. */
+  /** Returns an ERR_LOG_FULL error if an entry of `bytes` would exceed the limit, and otherwise undefined. */
   refusalOf(bytes: number): TangoError | undefined {
     this.#credit -= bytes;
     if (this.#credit >= 0) return undefined;
@@ -35,6 +35,7 @@ export class AppendLimit {
     return new TangoError('ERR_LOG_FULL', `${text}; trim the log, or ${space.adviceOnLimit()}`);
   }
 
+  /** Grants new credit if an entry of `bytes` fits within the limit, and returns whether it does. */
   #tryRenew(bytes: number): boolean {
     const { memory } = this.#client;
     const left = this.#bytesMax() - this.#used() - bytes;
@@ -57,8 +58,8 @@ export class AppendLimit {
   }
 
   /**
-   * Positions at the start of the log that `log.trim` has removed do not count. Returns whether there are
-   * any.
+   * Advances #start past junk and past positions that `log.trim` has removed, so that they do not count
+   * against the limit. Returns true if #start has moved.
    */
   #skipTrimmed(): boolean {
     const [look, before, tail] = [new Look(this.#client), this.#start, this.#client.tail()];
@@ -68,7 +69,7 @@ export class AppendLimit {
         if (found !== 'trimmed' && found !== 'junk') break;
       }
     } catch (error) {
-      // A lost or damaged position counts, like an entry.
+      // Stop at a lost or damaged position: it counts against the limit like an entry.
       if (!(error instanceof TangoError)) throw error;
     }
     return this.#start > before;

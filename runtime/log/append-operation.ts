@@ -1,11 +1,12 @@
 /**
- * One append that is more than a Lane does: by messages, or disturbed.
+ * The state of one append on the slow path. An append takes this path if it uses messages, or if the Lane
+ * (the fast path) has declined it.
  *
- *   prepare   the payload is staged (or copied, when the chain is not known before the token)
+ *   prepare   stage the payload (or copy it, if the chain depends on the position)
  *   begin     token ──▶ head ──▶ … ──▶ tail ──▶ appended (protocol.md#chain-order)
  *
- * At the first answer that is not OK the procedure of append-procedure.ts takes over. Objects are reused:
- * a procedure for each append would take twice the time.
+ * At the first reply that is not OK, finishAppend() in append-procedure.ts takes over. The normal case uses
+ * pooled objects, because running a generator for each append would take twice as long.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -25,29 +26,29 @@ import type { Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 
-/** An answer that was not OK. */
+/** Describes the reply that interrupted an append. */
 export interface Disturbance {
   readonly outcome: number;
-  /** Of the request that was answered so. */
+  /** The epoch in which the request was sent. */
   readonly epoch: number;
-  /** The position of a token that has come too late to be used. */
+  /** The position of a token that arrived after its epoch had ended, and so cannot be used. */
   readonly unused?: number | undefined;
 }
 
 export interface AppendClient extends LogAccess {
-  /** Sends `message` as a request of `handler`; `to`, `type` and arguments are filled in. */
+  /** Sends `message` and passes the reply to `handler`. The caller has set `to`, `type` and the arguments. */
   request(message: Message, handler: RequestHandler): void;
-  /** Goes on with an append that was disturbed. */
+  /** Continues an interrupted append with finishAppend(). */
   finish(append: AppendOperation, disturbance: Disturbance): void;
-  /** The append has ended, and may be reused. */
+  /** Returns a completed append to the pool. */
   recycle(append: AppendOperation): void;
 }
 
 const NO_EXTENT: Extent = { chain: [], start: 0 };
 
-/** As a Completion it is told how the procedure that finishes it has ended. */
+/** One append in progress. It is also the Completion of the procedure that finishes an interrupted append. */
 export class AppendOperation implements Operation, RequestHandler, Completion<void> {
-  /** Its epoch is that of the latest request. */
+  /** The header of the entry. Its `epoch` is the epoch of the latest request. */
   readonly header: EntryHeader = {
     position: 0,
     writerThread: 0,
@@ -60,32 +61,32 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   readonly streams: Int32Array = new Int32Array(STREAMS_PER_ENTRY_MAX);
   urgent = false;
   hasToken = false;
-  /** Replica that is written next, from the head. */
+  /** The index in the chain of the replica to write next. 0 is the head. */
   index = 0;
   address = 0;
   extent: Extent = NO_EXTENT;
-  /** Every storage unit that held the staged payload is gone, and the payload with it. */
+  /** Set if the payload is lost, because every storage unit that held a staged copy has been removed. */
   isStagingGone = false;
   inWindow = false;
-  /** Words of its largest request and reply. */
+  /** The size in words of the largest request or reply of this append. */
   size = 0;
   readonly #client: AppendClient;
-  /** Byte offset of the staged entry in each replica of `extent`; a plain array is more compact. */
+  /** The byte offset of the staged entry in each replica of `extent`. A plain array uses less memory. */
   readonly #offsets: number[] = new Array(REPLICAS_MAX).fill(0);
-  /** Replicas in which bytes are taken. */
+  /** The number of replicas in which the entry is staged. */
   #staged = 0;
-  /** The payload, while it is not staged. */
+  /** A private copy of the payload, for when it is not staged yet or has to be staged again. */
   #copy: Uint8Array | undefined;
   #headersWords = 0;
   #completion: Completion<number> | undefined;
-  /** undefined: its time is not taken. */
+  /** The start time, or undefined if this append is not sampled for the latency statistics. */
   #begunMs: number | undefined;
 
   constructor(client: AppendClient) {
     this.#client = client;
   }
 
-  /** Takes a copy of the payload; false when the log has no room for it. */
+  /** Initializes the append and copies the payload. Returns false if the log has no space for it. */
   prepare({ payload, streams, urgent, kind }: Appended, completion: Completion<number>): boolean {
     const { memory, map, space } = this.#client;
     this.#completion = completion;
@@ -105,15 +106,15 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#headersWords = streams.length * (1 + memory.sizes.backpointers / 2);
     this.size = MESSAGE_HEADER_WORDS + this.#headersWords;
     if (map.active.extents.length === 1) return this.#stage(map.active.extents[0], payload);
-    // The chain is known only with the token, and the caller may change its bytes meanwhile.
-    // slice() of a Buffer is no copy.
+    // With several chains, the token decides which chain gets the entry. Copy the payload, because the
+    // caller may change it before then. slice() would not copy a Buffer.
     this.#copy = new Uint8Array(payload);
     return true;
   }
 
   begin(): void {
     const { map, link } = this.#client;
-    // On the direct link it is not for a Lane, or something stands against that.
+    // On the direct link, the lane has already declined this append, so go straight to the procedure.
     if (link === 'direct') {
       return this.#client.finish(this, { outcome: NO_ANSWER, epoch: map.epoch });
     }
@@ -134,7 +135,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
   onReply(message: Message): void {
     if (message.outcome !== SlotOutcome.OK) return this.#disturbed(message.outcome);
     if (!this.hasToken) {
-      // A token is valid in its own epoch only (protocol.md#token).
+      // A token is valid only in the epoch in which it was granted (protocol.md#token).
       if (message.epoch !== this.#client.map.epoch) {
         return this.#disturbed(SlotOutcome.SEALED, message.position);
       }
@@ -147,7 +148,10 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     else this.done();
   }
 
-  /** Takes a token: the entry is complete in every replica's staged bytes. False: no room. */
+  /**
+   * Accepts a token, and writes the header to the staged entry in each replica. Returns false if the entry
+   * cannot be staged in the position's chain.
+   */
   grant(position: number, headers: Int32Array): boolean {
     const { map, memory } = this.#client;
     const extent = map.extentOf(position);
@@ -167,7 +171,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     return true;
   }
 
-  /** Reference to the staged entry in the replica that is written next. */
+  /** The reference to the staged entry in the replica that is written next. */
   get reference(): number {
     return this.#offsets[this.index] >>> REFERENCE_SHIFT;
   }
@@ -215,7 +219,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     this.#client.finish(this, { outcome, epoch: this.header.epoch, unused });
   }
 
-  /** Stages the payload in every replica of `extent`; false, and nothing taken, without room. */
+  /** Stages the payload in every replica of `extent`. Stages nothing and returns false if one is full. */
   #stage(extent: Extent, payload: Uint8Array): boolean {
     const client = this.#client;
     const aligned = client.scratch.align(payload);
@@ -235,6 +239,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     return true;
   }
 
+  /** Stages the payload in another chain. Returns false if there is no space, or the payload is lost. */
   #moveTo(extent: Extent): boolean {
     this.#copy ??= this.#stagedPayload();
     this.#unstage();
@@ -242,7 +247,7 @@ export class AppendOperation implements Operation, RequestHandler, Completion<vo
     return this.#copy !== undefined && this.#stage(extent, this.#copy);
   }
 
-  /** From a unit that is still part of the log: the memory of any other may be wiped already. */
+  /** Copies the staged payload from a unit that is still in the log. A removed unit may already be wiped. */
   #stagedPayload(): Uint8Array | undefined {
     const { map, memory } = this.#client;
     const held = this.extent.chain.findIndex((unit) => map.has(unit));

@@ -1,7 +1,7 @@
 /**
- * Finishes a disturbed append: the reaction table in docs/internals/messages.md. What an answer means depends
- * on where in the chain it was given; the writer's identity in the entry, never its bytes, tells its own
- * value from another's.
+ * Finishes an append that was interrupted, following the table of reactions in docs/internals/messages.md.
+ * The meaning of a reply depends on which replica of the chain sent it. An append recognizes its own entry
+ * by the writer id in the header, never by the payload.
  */
 
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -38,10 +38,10 @@ import type { LogEntry } from './log-entry.ts';
 import { lostError } from './look.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
-/** 'done': at its position on the whole chain. 'lost': another's value, or junk, is there. */
+/** 'done': every replica holds the entry. 'lost': the position holds another entry or junk. */
 type Fate = 'done' | 'lost';
 
-/** Resumes `append` after `disturbance`; returns when it is in the log, throws when it is not. */
+/** Resumes `append` after `disturbance`. Returns once the entry is in the log, and throws otherwise. */
 export function* finishAppend(
   client: LogAccess,
   append: AppendOperation,
@@ -50,15 +50,16 @@ export function* finishAppend(
   if (append.isStagingGone) throw noRoom(append);
   const deadline = new Deadline(client);
   for (let answer: Disturbance | undefined = disturbance; ; answer = undefined) {
-    // An answer to the request for a token says nothing about a write.
+    // Pass the reply to writeChain() only if it answers a write, and not a request for a token.
     const answered = append.hasToken ? answer : undefined;
     if (!append.hasToken) yield* takeToken(client, append, deadline, answer);
     if ((yield* writeChain(client, append, deadline, answered)) === 'done') return;
-    // The position is lost: the entry needs a new one.
+    // The position went to another entry or was filled, so the append needs a new token.
     append.hasToken = false;
   }
 }
 
+/** Obtains a position for the append. `answer` is the reply to an earlier request for a token, if any. */
 function* takeToken(
   client: LogAccess,
   append: AppendOperation,
@@ -80,14 +81,14 @@ function* takeToken(
       extra: append.streams.subarray(0, append.header.streamCount),
     });
     if (outcome !== SlotOutcome.OK) answer = { outcome, epoch };
-    // A token is valid for writes in its own epoch only (protocol.md#token).
+    // A token is valid only in the epoch in which it was granted (protocol.md#token).
     else if (client.map !== map) answer = { outcome: SlotOutcome.SEALED, epoch, unused: position };
     else if (append.grant(position, extra)) return;
     else throw noRoom(append);
   }
 }
 
-/** What a refused token means: returns when it is worth another try. */
+/** Handles a rejected request for a token. Returns when a retry is worthwhile, and throws otherwise. */
 function* reactToRefusal(
   client: LogAccess,
   { outcome, epoch }: Disturbance,
@@ -100,14 +101,14 @@ function* reactToRefusal(
     case ACTOR_EXITED:
       return yield* afterRefusal(client, deadline, epoch, outcome, client.map.sequencer);
     case SEQUENCER_BUSY:
-      // Only the disk can allow further positions.
+      // At the grant limit, the sequencer issues no tokens until the journal has caught up.
       if (sequencer.tail() >= sequencer.grantLimit()) yield* waitForJournal(client);
       return yield* freeSequencer(deadline, patience);
     case SlotOutcome.FULL: {
       const { extents, from } = client.map.active;
       if (extents.some(({ chain }) => chain.length === 0)) throw lostError(client, from);
       if (!client.memory.capabilities.hasDurableMark)
-        throw new TangoError('ERR_LOG_FULL', 'the log has no free position: trim it');
+        throw new TangoError('ERR_LOG_FULL', 'the log has no free position; trim the log');
       // The journal frees slots by evicting durable positions.
       yield* waitForJournal(client);
       return yield* freeSequencer(deadline, patience);
@@ -118,7 +119,10 @@ function* reactToRefusal(
     case STORE_REPLACED:
       throw diskError(outcome, 'nothing was changed');
     case TOO_MANY_STREAMS:
-      throw new TangoError('ERR_TOO_MANY_STREAMS', 'the log has no room for more streams');
+      throw new TangoError(
+        'ERR_TOO_MANY_STREAMS',
+        'the log has reached the maximum number of streams',
+      );
     case NO_ANSWER:
       if (deadline.passed) throw lateError('a token', 'nothing was appended');
   }
@@ -129,7 +133,10 @@ function* waitForJournal(client: LogAccess): Procedure<void> {
   yield* hurryJournal(client);
 }
 
-/** Without a sequencer: the first position that is neither written nor tried (protocol.md#no-sequencer). */
+/**
+ * Picks a position without a sequencer: the first that is neither written nor already tried by this append
+ * (protocol.md#no-sequencer).
+ */
 function takeNext(client: LogAccess, append: AppendOperation): void {
   if (append.header.streamCount > 0) throw noSequencerError();
   const position = Math.max(client.tail(), append.header.position + 1);
@@ -139,10 +146,14 @@ function takeNext(client: LogAccess, append: AppendOperation): void {
 function noRoom(append: AppendOperation): TangoError {
   return append.isStagingGone
     ? new TangoError('ERR_ACTOR_EXITED', 'the storage units that held the entry are gone')
-    : new TangoError('ERR_LOG_FULL', 'the log has no room for the entry');
+    : new TangoError('ERR_LOG_FULL', 'the log has no space for the entry');
 }
 
-/** `answer`: to the write of replica `append.index`, if that was sent already. */
+/**
+ * Writes the entry to the remaining replicas of its chain, in order.
+ *
+ * @param answer The reply from replica `append.index`, if that write has already been sent.
+ */
 function* writeChain(
   client: LogAccess,
   append: AppendOperation,
@@ -151,10 +162,10 @@ function* writeChain(
 ): Procedure<Fate> {
   const { chain } = append.extent;
   const { position } = append.header;
-  /** A write to the head was sent and its fate is not known. */
+  /** Set once a write to the head got no reply, so that the head may or may not hold the entry. */
   let uncertain = false;
   if (chain.length === 0) {
-    // A range that lost a chain ends above the tail: positions granted there are not used.
+    // A range that has lost a chain ends above the tail. Tokens for that chain's positions are skipped.
     if (position < client.map.active.from) return 'lost';
     throw lostError(client, position);
   }
@@ -174,19 +185,20 @@ function* writeChain(
         append.index++;
         break;
       case SlotOutcome.WRITTEN:
-        // Below the head it can only be this value: a reader or a filler has copied it.
+        // Past the head, the entry must be this one: a reader or a filler has copied it down the chain.
         if (atHead && !(yield* isOurs(client, append))) return 'lost';
         append.index++;
         break;
       case SlotOutcome.JUNK:
-        assert(atHead, 'junk is never below a head that holds a value');
+        assert(atHead, 'a replica must not hold junk if its head holds an entry');
         return 'lost';
       case SlotOutcome.TRIMMED:
-        // Below the head: the value was completed by another thread and trimmed; the append took place.
+        // Past the head, another thread has completed the entry and it was then trimmed: the append
+        // succeeded.
         if (!atHead) append.index++;
         else if (!uncertain) return 'lost';
         else if (client.isEvicted(position)) return yield* settle(client, append, deadline);
-        else throw unknownFate(append, 'it was trimmed meanwhile');
+        else throw unknownFate(append, 'the position was trimmed in the meantime');
         break;
       case SlotOutcome.SEALED:
         if (atHead && !uncertain) {
@@ -204,31 +216,31 @@ function* writeChain(
         break;
       case NO_ANSWER:
         uncertain ||= atHead;
-        if (deadline.passed) throw unknownFate(append, 'a storage unit does not answer');
+        if (deadline.passed) throw unknownFate(append, 'a storage unit does not respond');
         break;
       case ACTOR_EXITED:
-        // The last request may have been served: what the position holds will show.
+        // The unit may have served the last request before it exited. Check what the position holds.
         yield* afterRefusal(client, deadline, epoch, outcome, to, position);
         return yield* settle(client, append, deadline);
       default:
-        assert(false, `a write is answered with a known outcome: ${outcome}`);
+        assert(false, `unexpected outcome of a write: outcome=${outcome}`);
     }
   }
   return 'done';
 }
 
-/** Makes junk of a position that was granted and will not be written: readers would wait for its writer. */
+/** Fills a granted position that this append will not write, so that readers need not wait for it. */
 function* giveUp(client: LogAccess, position: number): Procedure<void> {
   if (client.tail() <= position) return;
   try {
     yield* fillPosition(client, position);
   } catch (error) {
-    // The append goes on elsewhere, and a reader of the position fills it.
+    // Ignore the failure: the append continues at another position, and a reader will fill this one.
     if (!(error instanceof TangoError)) throw error;
   }
 }
 
-/** Whether the value at the head of the position is this append's own. Completes another's. */
+/** Returns whether the head holds this append's entry. If it holds another entry, completes that entry. */
 function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean> {
   const { header, address } = append;
   const head = append.extent.chain[0];
@@ -246,43 +258,44 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
   if (client.isEvicted(header.position)) {
     return (yield* settle(client, append, new Deadline(client))) === 'done';
   }
-  // Trimmed during this look, and written before: there is no telling whose value it was.
-  throw unknownFate(append, 'it was trimmed meanwhile');
+  // The position was written, but trimmed during this check, so its writer can no longer be identified.
+  throw unknownFate(append, 'the position was trimmed in the meantime');
 }
 
 /**
- * A new epoch began, or the unit's thread has exited, while the head may hold this value
- * (protocol.md#unknown-fate). A position at or above the new tail was never reached; below it, filling
- * decides, and the writer's identity shows what was decided.
+ * Determines the outcome of an append after the epoch has changed or a unit's thread has exited, when the
+ * head may hold the entry (protocol.md#unknown-fate). A position at or above the new tail was never
+ * written. A position below it is filled, and the writer id then shows whose entry it holds.
  */
 function* settle(client: LogAccess, append: AppendOperation, deadline: Deadline): Procedure<Fate> {
   const { position, writerThread, writerSequence } = append.header;
   const patience = new Patience(client);
-  // The tail of a sequencer means nothing until it is built.
+  // A new sequencer's tail is not valid until its state has been built.
   while (client.map.sequencer !== NO_SEQUENCER && !knowsTail(client.memory, client.map)) {
-    if (deadline.passed) throw unknownFate(append, 'the sequencer is not built');
+    if (deadline.passed) throw unknownFate(append, 'the new sequencer is not ready');
     yield* freeSequencer(deadline, patience);
   }
   if (position >= client.tail()) return 'lost';
   const entry = yield* decided(client, append);
-  if (entry.kind === 'trimmed') throw unknownFate(append, 'it was trimmed meanwhile');
+  if (entry.kind === 'trimmed')
+    throw unknownFate(append, 'the position was trimmed in the meantime');
   if (entry.kind === 'junk') return 'lost';
   const { writer } = entry;
   return writer.thread === writerThread && writer.sequence === writerSequence ? 'done' : 'lost';
 }
 
-/** If the head holds the value while the next replica has no room, the outcome stays unknown. */
+/** Fills the append's position. If the head has the entry but a replica is full, the outcome is unknown. */
 function* decided(client: LogAccess, append: AppendOperation): Procedure<LogEntry> {
   try {
     return yield* fillPosition(client, append.header.position);
   } catch (error) {
     const isFull = error instanceof TangoError && error.code === 'ERR_LOG_FULL';
-    throw isFull ? unknownFate(append, 'no room to complete it') : error;
+    throw isFull ? unknownFate(append, 'a replica has no space for it') : error;
   }
 }
 
 function unknownFate(append: AppendOperation, why: string): TangoError {
   const { position, epoch } = append.header;
-  const text = `not known whether the entry is in the log: position=${position}, ${why}`;
+  const text = `the entry may or may not be in the log: position=${position}, ${why}`;
   return new TangoError('ERR_TIMEOUT', text, { position, epoch });
 }

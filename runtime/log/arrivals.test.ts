@@ -4,13 +4,13 @@ import { within } from '../../shared-memory/testing/within.ts';
 import { allocateViewTable, ViewTable } from '../../shared-memory/view-table.ts';
 import { Arrivals } from './arrivals.ts';
 
-/** Longer than any test: only a ring ends a wait. */
+/** A poll interval longer than any test, so that only a notification can end a wait. */
 const NEVER_MS = 1e9;
 
 const arrivals = suite('arrivals');
 const nothing = (): boolean => false;
 
-arrivals('a ring wakes all that wait, also one that has come later', async () => {
+arrivals('a notification wakes every waiter, including one that started later', async () => {
   const table = new ViewTable(allocateViewTable(1));
   const own = new Arrivals(table, NEVER_MS);
   const first = own.next(nothing);
@@ -22,7 +22,7 @@ arrivals('a ring wakes all that wait, also one that has come later', async () =>
   await within(5000, 'one after a ring', third);
 });
 
-arrivals('a thread that finds news at the first look waits for nothing', async () => {
+arrivals('does not wait if the first check finds new entries', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)), NEVER_MS);
   await within(
     5000,
@@ -31,12 +31,12 @@ arrivals('a thread that finds news at the first look waits for nothing', async (
   );
 });
 
-arrivals('a wait ends without a ring: its writer may have died', async () => {
+arrivals('ends a wait without a notification, in case the writer has died', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)));
   await within(5000, 'the wait', own.next(nothing));
 });
 
-arrivals('an abort ends a wait', async () => {
+arrivals('rejects a wait when its signal is aborted', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)), NEVER_MS);
   const abort = new AbortController();
   const wait = own.next(nothing, abort.signal);

@@ -1,6 +1,6 @@
 /**
- * Trims that an application has asked for. They end once the disk has them (protocol.md#durable): what was
- * read as trimmed is not there again after a crash.
+ * Implements `log.trim()` and `log.trimPrefix()`. They return only once the trim is durable
+ * (protocol.md#durable), so that a position that was read as trimmed cannot reappear after a crash.
  */
 
 import { TangoError } from '../../common/tango-error.ts';
@@ -13,13 +13,14 @@ import { Look } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
 import { decidePosition } from './read.ts';
 
+/** The number of positions to check before yielding to other work. */
 const LOOKED_AT_ONCE = 4096;
 
 export function* trimEntry(client: LogAccess, position: Position): Procedure<void> {
   yield* decidePosition(client, position);
   refuseObjects(client, position);
   if (client.gateway !== undefined) return yield* client.gateway.trimOne(position);
-  // FIRST: no thread has seen it trimmed yet.
+  // Make the trim durable FIRST, before any thread can read the position as trimmed.
   yield* keepTrim(client, position);
   yield* trimPosition(client, position);
 }
@@ -27,9 +28,10 @@ export function* trimEntry(client: LogAccess, position: Position): Procedure<voi
 export function* trimBelow(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
-  // Everything below the tail is decided then.
+  // Once the tail is durable, every position below it is decided.
   yield* untilKept(client, client.tail());
-  // Threads that have played the objects would go on without their entries; the next process could not.
+  // Reject a prefix with changes of objects. Running threads have already applied those changes, but the
+  // next process to open the log could not rebuild the objects.
   for (let at = sequencer.trimMark(); at < position; at++) {
     refuseReadableObjects(client, at);
     if (at % LOOKED_AT_ONCE === 0) yield* pause(0);
@@ -38,14 +40,14 @@ export function* trimBelow(client: LogAccess, position: Position): Procedure<voi
   yield* untilTrimsKept(client);
 }
 
-/** Objects would differ between threads if one of their entries were missing. */
+/** Throws if the entry holds changes of objects. Without the entry, views would differ between threads. */
 function refuseObjects(client: LogAccess, position: Position): void {
   if (new Look(client).read(position, ({ kind }) => kind) !== EntryKind.OBJECTS) return;
-  const text = `an entry of objects is trimmed by tango.forget(): position=${position}`;
+  const text = `cannot trim an entry with changes of objects: position=${position}; use tango.forget()`;
   throw new TangoError('ERR_UNSUPPORTED', text, { position });
 }
 
-/** Ignores damaged history in the store's file, since trimming is the only way to remove the damage. */
+/** Like refuseObjects(), but ignores a damaged entry in the store's file: only a trim can remove it. */
 function refuseReadableObjects(client: LogAccess, position: Position): void {
   try {
     refuseObjects(client, position);

@@ -1,6 +1,7 @@
 /**
- * What a client does along a chain on behalf of others: complete a value, decide a hole, trim. Always
- * head first: the head decides, and the replicas below follow.
+ * The operations that a client performs along a chain of replicas: completing another writer's entry,
+ * filling a hole, and trimming. Each starts at the head, because the head decides what a position holds.
+ * The other replicas follow in order.
  */
 import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -18,8 +19,8 @@ import { Look, lostError } from './look.ts';
 import { ACTOR_EXITED, type Call, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 
 /**
- * Requests about one position under one projection, repeated until there is a final answer. Under a new
- * projection the caller starts over from the head, with begin().
+ * The chain of one position under one projection. Requests are retried until they get a final reply. If the
+ * projection changes, the caller calls begin() and starts again from the head.
  */
 export class Chain {
   readonly client: LogAccess;
@@ -37,7 +38,7 @@ export class Chain {
     this.begin();
   }
 
-  /** Looks the position up in the latest projection. Throws if every replica is lost, and not forgotten. */
+  /** Finds the position's chain in the latest projection. Throws ERR_CORRUPT if every replica is lost. */
   begin(): void {
     const { client, position } = this;
     if (!client.isCurrent) client.refreshProjection();
@@ -48,22 +49,25 @@ export class Chain {
     if (this.units.length === 0 && !this.isForgotten) throw lostError(client, position);
   }
 
-  /** Below a prefix trim or the window, a projection no longer says where positions were. */
+  /** Whether the projection no longer maps the position, because it was trimmed or evicted from memory. */
   get isForgotten(): boolean {
     return this.units.length === 0 && this.position < this.client.memory.sequencer.memoryMark();
   }
 
-  /** Only then does what was seen of the units count: one may have been wiped, or have left the chain. */
+  /**
+   * Whether the projection is still the latest. If not, anything read from the units is invalid, because a
+   * unit may have been wiped or removed from the chain.
+   */
   get isCurrent(): boolean {
     return this.client.map === this.#map && this.client.isCurrent;
   }
 
-  /** What replica `index` holds. */
+  /** Returns the state of the position in replica `index`. */
   look(index: number): SlotOutcome {
     return this.client.memory.unit(this.units[index]).slots.look(this.address);
   }
 
-  /** Undefined: the epoch changed, the caller starts over from the head. */
+  /** Sends a request to replica `index` and returns the outcome, or undefined if the epoch has changed. */
   *ask(index: number, type: MessageType, value = 0): Procedure<number | undefined> {
     const { address: position, epoch } = this;
     const to = unitActor(this.units[index]);
@@ -72,15 +76,18 @@ export class Chain {
   }
 }
 
-/** For whom a storage unit is asked, and about which position of the log. */
+/** The context of a request to a storage unit: the client, the log position and the deadline. */
 type Asker = Pick<Chain, 'client' | 'position' | 'deadline'>;
 
-/** Repeats `request` until the unit answers. Undefined: the epoch changed. ERR_TIMEOUT says `state`. */
+/**
+ * Retries `request` until the unit replies, and returns the outcome. Returns undefined if the epoch has
+ * changed. `what` and `state` go into the message of ERR_TIMEOUT.
+ */
 function* askUnit(
   { client, position, deadline }: Asker,
   request: Call,
   what = 'a storage unit',
-  state = 'its answer is missing',
+  state = 'no reply arrived',
 ): Procedure<number | undefined> {
   for (;;) {
     const { outcome } = yield* call(request);
@@ -94,15 +101,16 @@ function* askUnit(
 }
 
 /**
- * Decides `position`, which is below the tail: completes what its head holds, or makes it junk.
- * Returns what it holds from now on. A filler that loses the head to a writer adopts its value.
+ * Decides `position`, which must be below the tail: completes the entry at its head, or writes junk if
+ * there is none. Returns what the position holds from now on. If the writer reaches the head first, its
+ * entry wins.
  */
 export function* fillPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
   const entry = yield* fillInUnits(client, position);
-  // AFTER the units: they also answer "trimmed" for a position that they have dropped because it is on disk.
+  // Check for eviction AFTER asking the units: they also report an evicted position as trimmed.
   if (entry.kind !== 'trimmed' || !client.isEvicted(position)) return entry;
   const found = new Look(client).read(position, copyEntry);
-  assert(found !== 'undecided', 'a position in the file is decided');
+  assert(found !== 'undecided', 'a position in the file must be decided');
   return typeof found === 'string' ? { kind: found, position } : found;
 }
 
@@ -118,21 +126,21 @@ function* fillInUnits(client: LogAccess, position: Position): Procedure<LogEntry
     }
     const entry = yield* followHead(chain, atHead);
     if (entry !== undefined && chain.isCurrent) return entry;
-    if (chain.deadline.passed) throw lateError('deciding a position', 'try again', position);
+    if (chain.deadline.passed) throw lateError('filling a position', 'try again', position);
   }
 }
 
-/** Completes whatever the head of `position` holds; does nothing when it holds nothing. */
+/** Copies whatever the head holds at `position` to the other replicas. Does nothing if it is unwritten. */
 export function* completePosition(client: LogAccess, position: Position): Procedure<void> {
   for (const chain = new Chain(client, position); !chain.isForgotten; chain.begin()) {
     const atHead = chain.look(0);
     const isDone = atHead === SlotOutcome.UNWRITTEN || (yield* followHead(chain, atHead));
     if (isDone && chain.isCurrent) return;
-    if (chain.deadline.passed) throw lateError('completing a value', 'try again', position);
+    if (chain.deadline.passed) throw lateError('completing an entry', 'try again', position);
   }
 }
 
-/** Brings the rest of the chain in line with a decided head. Undefined: start over. */
+/** Makes the other replicas match a decided head. Returns undefined if the caller must start again. */
 function* followHead(chain: Chain, atHead: number): Procedure<LogEntry | undefined> {
   switch (atHead) {
     case SlotOutcome.WRITTEN:
@@ -143,11 +151,11 @@ function* followHead(chain: Chain, atHead: number): Procedure<LogEntry | undefin
     case SlotOutcome.TRIMMED:
       return yield* trimAll(chain);
     default:
-      assert(false, `a head is decided: outcome=${atHead}`);
+      assert(false, `the head must be decided: outcome=${atHead}`);
   }
 }
 
-/** Copies the head's value to every replica that lacks it, in chain order. */
+/** Copies the head's entry to every replica that lacks it, in chain order. */
 function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
   const { client, position, units, address } = chain;
   const { memory } = client;
@@ -164,8 +172,8 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
       if (there === SlotOutcome.OK) client.counters.repairs++;
     }
     if (there === SlotOutcome.JUNK) {
-      // Under a later projection the head has left the chain, and its value was lost with it.
-      assert(!chain.isCurrent, 'junk is never below a head that holds a value');
+      // This is possible only under a later projection, in which the head and its entry have been removed.
+      assert(!chain.isCurrent, 'a replica must not hold junk if its head holds an entry');
       return undefined;
     }
     if (there === SlotOutcome.TRIMMED) trimmed = true;
@@ -174,8 +182,9 @@ function* copyDown(chain: Chain): Procedure<LogEntry | undefined> {
 }
 
 /**
- * Trims every replica, head first. Where only some are trimmed, a trim is under way or its thread has died:
- * rolled forward, it looks the same to all readers. Undefined: start over.
+ * Trims every replica, head first. If only some replicas are trimmed, a trim is in progress or its thread
+ * has died, and finishing it gives all readers the same result. Returns undefined if the caller must start
+ * again.
  */
 function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
   for (let index = 0; index < chain.units.length; index++) {
@@ -184,7 +193,8 @@ function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
     if (outcome === undefined) return undefined;
     if (outcome !== SlotOutcome.UNWRITTEN) continue;
     // Only a prefix trim can overtake a writer. Filling here would briefly show junk in place of the
-    // writer's value; raising the watermark to that of the head decides and trims in one step.
+    // writer's entry. Raising the replica's watermark to the head's watermark decides and trims in one
+    // step.
     yield* finishPrefixTrim(chain.client, chain.units, index, chain.epoch);
     return undefined;
   }
@@ -192,9 +202,9 @@ function* trimAll(chain: Chain): Procedure<LogEntry | undefined> {
 }
 
 /**
- * Stages a copy of what `source` holds at `address` in the memory of `target`, within one flight;
- * undefined when the source's entry went away, or one of the units. ERR_LOG_FULL without room.
- * Nothing refers to the copy yet. Always settle it, whatever the outcome.
+ * Stages a copy of the entry at `address` from unit `source` in unit `target`. It must run within one
+ * flight. The copy is not yet published, and the caller must call settle() on it whatever happens next.
+ * Returns undefined if the entry or either unit is gone. Throws ERR_LOG_FULL if the target has no space.
  */
 export function stageCopy(
   client: LogAccess,
@@ -203,7 +213,7 @@ export function stageCopy(
   address: number,
   position: Position,
 ): { readonly reference: number; settle(): void } | undefined {
-  // No unit of the latest projection is wiped in this flight.
+  // The units of the latest projection cannot be wiped during this flight.
   if (!client.map.has(source) || !client.map.has(target) || !client.isCurrent) return undefined;
   const { memory } = client;
   const { reader } = memory.unit(source);
@@ -214,7 +224,9 @@ export function stageCopy(
   if (bytes > chunks.chunkBytes) return undefined;
   const offset = client.staging(target).take(bytes);
   if (offset === 0) {
-    throw new TangoError('ERR_LOG_FULL', 'no room to complete a value', { position });
+    throw new TangoError('ERR_LOG_FULL', 'a replica has no space for a copy of the entry', {
+      position,
+    });
   }
   const settle = (): void => client.staging(target).settle(offset);
   const entry = reader.words.subarray(from / WORD_BYTES, (from + bytes) / WORD_BYTES);
@@ -227,7 +239,7 @@ export function stageCopy(
   return { reference: offset >>> REFERENCE_SHIFT, settle };
 }
 
-/** Copies the head's entry to replica `index`. Undefined: start over. */
+/** Copies the head's entry to replica `index`. Returns undefined if the caller must start again. */
 function* copyTo(chain: Chain, index: number): Procedure<number | undefined> {
   const { client, position, address, units } = chain;
   if (!chain.isCurrent) return undefined;
@@ -246,7 +258,7 @@ function* copyTo(chain: Chain, index: number): Procedure<number | undefined> {
   }
 }
 
-/** Pushes junk down to the tail. Undefined: start over. */
+/** Writes junk to every replica after the head. Returns undefined if the caller must start again. */
 function* pushDown(chain: Chain): Procedure<LogEntry | undefined> {
   const { client, position, units } = chain;
   for (let i = 1; i < units.length; i++) {
@@ -257,26 +269,27 @@ function* pushDown(chain: Chain): Procedure<LogEntry | undefined> {
       yield* pause(1);
       return undefined;
     }
-    // A value below junk: the head was not junk from the start, a trim is under way there.
+    // If a later replica holds an entry, the head was not junk originally: it is being trimmed.
     if (outcome === undefined || outcome === SlotOutcome.WRITTEN) return undefined;
   }
   return { kind: 'junk', position };
 }
 
-/** Trims one position below the tail on every replica, head first; an undecided one is filled. */
+/** Trims one position below the tail on every replica, head first. Fills it first if it is undecided. */
 export function* trimPosition(client: LogAccess, position: Position): Procedure<void> {
   const isTrimmed = (yield* fillInUnits(client, position)).kind === 'trimmed';
   if (isTrimmed && !client.isEvicted(position)) return;
   for (const chain = new Chain(client, position); !chain.isForgotten; chain.begin()) {
-    // Copies FIRST: a unit that joins the chain later must not bring back what was trimmed.
+    // Trim the units being rebuilt FIRST, so that they cannot bring the entry back when they join the
+    // chain.
     if ((yield* forgetInCopies(chain)) && (yield* trimAll(chain)) !== undefined) break;
   }
   client.counters.trims++;
 }
 
 /**
- * A unit that is being rebuilt from this chain must not keep what is trimmed meanwhile, whether it
- * has its copy already or not (protocol.md#full-copy). False: start over.
+ * Trims the position in every unit that is being rebuilt from this chain, whether or not the entry has been
+ * copied there yet (protocol.md#full-copy). Returns false if the caller must start again.
  */
 function* forgetInCopies(chain: Chain): Procedure<boolean> {
   const { address: position, epoch } = chain;
@@ -288,7 +301,7 @@ function* forgetInCopies(chain: Chain): Procedure<boolean> {
   return chain.isCurrent;
 }
 
-/** Units that are being rebuilt from the tail of `chain`: in a later chain of its survivors. */
+/** Returns the units that are being rebuilt from `chain`: those that a later range adds to its units. */
 function copiesOf(map: ProjectionMap, chain: readonly UnitId[]): Set<UnitId> {
   const copies = new Set<UnitId>();
   for (const { extents } of map.projection.ranges) {
@@ -300,7 +313,10 @@ function copiesOf(map: ProjectionMap, chain: readonly UnitId[]): Set<UnitId> {
   return copies;
 }
 
-/** Trims positions below `end` (at most the tail) on every replica; those from `lowestHold()` on stay. */
+/**
+ * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
+ * `lowestHold()` are retained.
+ */
 export function* trimPrefix(
   client: LogAccess,
   end: Position,
@@ -312,9 +328,9 @@ export function* trimPrefix(
     if (limit > sequencer.trimMark()) yield* client.gateway.trim(limit);
     return;
   }
-  // What replaces it must not vanish with the process (protocol.md#durable).
+  // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).
   if (end > sequencer.trimMark()) yield* untilKept(client, client.tail());
-  // AFTER that: it takes as long as the disk does, and what was held meanwhile counts.
+  // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
   const position = Math.min(end, lowestHold());
   sequencer.raiseTrimMark(position);
   yield* dropFromUnits(client, position);
@@ -322,7 +338,8 @@ export function* trimPrefix(
 }
 
 /**
- * Frees the memory of the positions below `position`. AFTER the trim mark or the window mark has reached it.
+ * Frees the memory of the positions below `position`. Call it AFTER the trim mark or the window mark has
+ * reached that position.
  */
 export function* dropFromUnits(client: LogAccess, position: Position): Procedure<void> {
   const trim = { client, position, deadline: new Deadline(client) };
@@ -330,13 +347,13 @@ export function* dropFromUnits(client: LogAccess, position: Position): Procedure
   client.memory.sequencer.raiseDecidedMark(position);
 }
 
-/** Trims every unit below the position. False: start over. */
+/** Trims every unit below the position. Returns false if the caller must start again. */
 function* trimUnits(trim: Asker): Procedure<boolean> {
   const { client } = trim;
   if (!client.isCurrent) client.refreshProjection();
   const { map } = client;
   const type = MessageType.UNIT_TRIM_PREFIX;
-  // Units that are being rebuilt included, and each unit once.
+  // Send one request per unit, including the units that are being rebuilt.
   const withCopies = (chain: readonly UnitId[]) => [...chain, ...copiesOf(map, chain)];
   const ends = new Map<UnitId, number>();
   for (const { unit, address } of map.prefixAddresses(trim.position, withCopies)) {
@@ -351,8 +368,8 @@ function* trimUnits(trim: Asker): Procedure<boolean> {
 }
 
 /**
- * A prefix trim has reached the head but not replica `index`: hands the head's watermark down to
- * it, skipping none in between. Returns early if one does not answer; the caller will retry.
+ * Finishes a prefix trim that has reached the head but not replica `index`, by passing the head's watermark
+ * to each replica up to `index`, in order. Returns early if a request fails; the caller retries.
  */
 export function* finishPrefixTrim(
   client: LogAccess,

@@ -1,18 +1,19 @@
-/** How a log client works: its times, its link, and which threads it can reach. */
+/** The configuration of a log client: its timeouts, its link, and its knowledge of other threads. */
 import type { ActorId } from '../../actors/message.ts';
 
+/** The timeouts of a log client, all in milliseconds. */
 export interface ClientTimes {
-  /** Age at which an unwritten position below the tail is filled, milliseconds. */
+  /** How long a reader waits for an unwritten position below the tail before filling it. */
   readonly holeFillMs: number;
-  /** A request without a reply is repeated after this long, milliseconds. */
+  /** How long a request waits for a reply before it is retried. */
   readonly requestMs: number;
-  /** An operation gives up after this long, milliseconds. */
+  /** How long an operation may take before it fails. */
   readonly operationMs: number;
-  /** What the cluster has not done after this long fails, milliseconds; default: as operationMs. */
+  /** How long an operation waits for etcd before it fails. Defaults to `operationMs`. */
   readonly clusterMs?: number | undefined;
-  /** A client that waits for a new epoch for this long begins one itself, milliseconds. */
+  /** How long a client waits for a new epoch before it reconfigures the log itself. */
   readonly takeoverMs: number;
-  /** A thread whose event loop is blocked for this long loses what its session holds, milliseconds. */
+  /** How long a thread's event loop may be blocked before its session expires. */
   readonly sessionTimeoutMs: number;
 }
 
@@ -24,15 +25,24 @@ export const DEFAULT_TIMES: ClientTimes = {
   sessionTimeoutMs: 10_000,
 };
 
-/** How a client reaches storage units and sequencer. */
+/**
+ * How a thread reaches the sequencer and the storage units.
+ *
+ * - `'direct'`: the thread performs their steps itself, on shared memory. No other thread has to be awake.
+ * - `'mailbox'`: the thread sends messages to their actors and waits for the replies. Checkpoints bypass
+ *   the actors, and so do single appends while the actors respond slowly. `stats().all.sparedAppends`
+ *   counts these appends.
+ *
+ * Threads with different links can use the same log at the same time.
+ */
 export type LinkKind = 'mailbox' | 'direct';
 
-/** Which thread serves what, and which threads still live, by their incarnations. */
+/** Reports which thread hosts an actor, and which threads are alive. Threads are named by incarnation. */
 export interface Membership {
-  /** The thread that serves `actor`; 0: none. */
+  /** Returns the incarnation of the thread that hosts `actor`, or 0 if no thread hosts it. */
   receiverOf(actor: ActorId): number;
-  /** False once the thread has exited. */
+  /** Returns false once the thread has exited. */
   lives(incarnation: number): boolean;
-  /** The journal has died, and starts again only once this thread does not block. */
+  /** Returns true if the journal's thread has died and cannot be restarted while this thread blocks. */
   readonly keepsJournalAway?: () => boolean;
 }

@@ -21,13 +21,16 @@ export async function flushBeforeLeaving(link: MailboxLink): Promise<TangoError 
   if (!link.acknowledgesEarly || client.counters.appends === 0) return undefined;
   const { sequencer, threads } = client.memory;
   const tail = client.tail();
-  // It rejects if the owner ends meanwhile. The durable mark decides in that case, too.
+  // The wait rejects if the owner exits in the meantime. The durable mark decides in that case too.
   await link.run(untilDurableOrRefused(client, tail)).catch(() => {});
   if (sequencer.durableMark() >= tail || threads.closed()) return undefined;
   return endLostError(sequencer.refused());
 }
 
-/** AFTER the log was marked as closed, and BEFORE attached threads count as gone: one may be writing. */
+/**
+ * Waits until any attached thread that is writing to the store's file has released the write lock. Call it
+ * AFTER the log is marked as closed, and BEFORE attached threads are treated as gone.
+ */
 export async function waitForWriteLock({ journalPen, threads }: LogMemory): Promise<void> {
   const holder = journalPen.holder();
   while (holder > 0 && journalPen.holder() === holder && threads.lives(holder)) {
@@ -38,7 +41,7 @@ export async function waitForWriteLock({ journalPen, threads }: LogMemory): Prom
 /** For the owner, after the journal has stopped. Throws if acknowledged changes may be missing on disk. */
 export function checkDurableEnd(client: LogAccess): void {
   const { sequencer, journalFigures } = client.memory;
-  // The journal may have died before it could refuse further appends.
+  // The journal may have died before it could tell the sequencer to reject further appends.
   sequencer.refuse(JOURNAL_ENDED);
   if (journalFigures[Figure.TOLD_EARLY] === 0) return;
   const reason = journalFigures[Figure.LACKS_END];

@@ -1,4 +1,4 @@
-/** How long an operation may go on, and the errors that end it. */
+/** Deadlines and retry waits for log operations, and the errors that they throw when time runs out. */
 import type { ActorId } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
@@ -6,12 +6,13 @@ import { hasThreads } from './membership.ts';
 import { ACTOR_EXITED, type Procedure, pause } from './procedure.ts';
 
 /**
- * Until the first look for a newer projection, or at a busy sequencer. Later looks are ever less frequent: a
- * reconfiguration takes a few hundred microseconds, and many operations may be waiting.
+ * The first pause while waiting for a new projection or a busy sequencer. The pause then doubles: a
+ * reconfiguration takes only a few hundred microseconds, but many operations may be polling at once.
  */
 const FIRST_PAUSE_MS = 0.05;
 const PAUSE_MS_MAX = 1.6;
 
+/** The time by which an operation must complete, on the client's clock. */
 export class Deadline {
   readonly #client: LogAccess;
   readonly #endMs: number;
@@ -26,7 +27,10 @@ export class Deadline {
   }
 }
 
-/** How long a thread waits for others to repair the log before it does so itself. */
+/**
+ * Exponential backoff for an operation that waits for the log to be repaired. If no other thread has
+ * repaired the log after `takeoverMs`, this thread does so itself.
+ */
 export class Patience {
   readonly #client: LogAccess;
   #endMs: number;
@@ -37,25 +41,25 @@ export class Patience {
     this.#endMs = client.context.now() + client.times.takeoverMs;
   }
 
-  /** The sequencer is free once the thread does something else. */
+  /** Whether waiting would deadlock: this thread is blocked, and its migration holds the sequencer's lock. */
   get isInVain(): boolean {
     return this.#client.isBlocked && this.#client.isMoving;
   }
 
-  /** Pauses, and repairs the log once the other threads have had their chance. */
+  /** Pauses once. Repairs the log first if the other threads have had enough time to do so. */
   *pause(): Procedure<void> {
     const { memory } = this.#client;
-    // The owner has closed the log, and a blocked thread has no other way to learn of it.
+    // Detect that the owner has closed the log. A blocked thread gets no event for that.
     if (memory.threads.closed() && !hasThreads(memory)) {
-      throw new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation had ended');
+      throw new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
     }
     if (this.#client.context.now() >= this.#endMs) {
-      // FIRST: during this repair and after it, the others get another chance.
+      // Extend the time FIRST, so that other threads get another chance during and after this repair.
       this.#endMs = this.#client.context.now() + 2 * this.#client.times.takeoverMs;
       try {
         yield* this.#client.repair();
       } catch (error) {
-        // An error in the repair does not decide the fate of the operation.
+        // A failed repair does not fail the operation, which keeps waiting until its own deadline.
         if (!(error instanceof TangoError)) throw error;
       }
     }
@@ -65,9 +69,11 @@ export class Patience {
 }
 
 /**
- * Waits until the client acts under a projection above `epoch`, the one that was refused; takes over
- * the reconfiguration if it is not finished in time (the sealer may have died). `position`: where the
- * caller may have left an entry, for the error. Ends without one as soon as `isEnough()`.
+ * Waits until the client has a projection above `epoch`. If none arrives in time, finishes the
+ * reconfiguration itself, because the thread that sealed the epoch may have died.
+ *
+ * @param position The position at which the caller may have written an entry. It is added to the error.
+ * @param isEnough Ends the wait without a new projection once it returns true.
  */
 export function* newerProjection(
   client: LogAccess,
@@ -79,7 +85,7 @@ export function* newerProjection(
   const patience = new Patience(client);
   while (client.map.epoch <= epoch && !client.refreshProjection() && !isEnough()) {
     if (deadline.passed) {
-      const text = `no projection follows the sealed one: epoch=${epoch}`;
+      const text = `the log is sealed and was not reconfigured in time: epoch=${epoch}`;
       const details = position === undefined ? { epoch } : { epoch, position };
       throw new TangoError('ERR_SEALED', text, details);
     }
@@ -88,9 +94,9 @@ export function* newerProjection(
 }
 
 /**
- * After SEALED or ACTOR_EXITED: waits until it is worth asking again. When its thread has exited, another one
- * has to serve `actor`. That usually takes a projection above `epoch`; but actors also move between threads
- * without one, and then none may ever come.
+ * Waits until a request that failed with SEALED or ACTOR_EXITED is worth retrying. After an exit, another
+ * thread has to host `actor`. That usually comes with a projection above `epoch`, but an actor can also
+ * move without one, so the wait ends in either case.
  */
 export function* afterRefusal(
   client: LogAccess,
@@ -103,20 +109,23 @@ export function* afterRefusal(
   if (outcome !== ACTOR_EXITED) return yield* newerProjection(client, deadline, epoch, position);
   if (client.map.epoch <= epoch && !client.refreshProjection()) {
     if (deadline.passed) throw lateError('an actor', 'its threads keep exiting', position);
-    // A client that is leaving the log is told of exits, too: its procedures end at a pause.
+    // Always pause once. A client that is leaving also gets ACTOR_EXITED, and stops procedures only at a
+    // pause.
     yield* pause(FIRST_PAUSE_MS);
   }
   const isServed = (): boolean => client.membership.receiverOf(actor) !== 0;
   yield* newerProjection(client, deadline, epoch, position, isServed);
 }
 
-/** Waits a little for a sequencer that is busy, being built, or broken: then it is replaced. */
+/** Waits briefly for a sequencer that is busy or being built. Patience eventually replaces a broken one. */
 export function* freeSequencer(deadline: Deadline, patience: Patience): Procedure<void> {
-  if (deadline.passed) throw lateError('the sequencer', 'it serves no requests');
-  if (patience.isInVain) throw lateError('the sequencer', 'this thread moves the log, and blocks');
+  if (deadline.passed) throw lateError('the sequencer', 'it is not serving requests');
+  if (patience.isInVain)
+    throw lateError('the sequencer', 'this thread is blocked while it migrates the log');
   yield* patience.pause();
 }
 
+/** Returns an ERR_TIMEOUT error. `what` took too long, and `state` explains why or what to do. */
 export function lateError(what: string, state: string, position?: number): TangoError {
   const where = position === undefined ? '' : `: position=${position}`;
   const details = position === undefined ? {} : { position };
@@ -124,6 +133,6 @@ export function lateError(what: string, state: string, position?: number): Tango
 }
 
 export function noSequencerError(): TangoError {
-  const text = 'streams need a sequencer, and the log works without one';
+  const text = 'streams require a sequencer, and this log has none';
   return new TangoError('ERR_UNSUPPORTED', text);
 }

@@ -1,39 +1,47 @@
-/** What a log that is kept on disk refuses changes with. */
+/** The errors with which a log on disk rejects changes. */
 import { DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
-/** Nothing was changed. The caller can make room, so it must be told without waiting for the disk. */
+/**
+ * Returns whether `error` is ERR_DISK_FULL. That error means that nothing was changed. It must be reported
+ * without waiting for the disk, because the caller may be the one to free space.
+ */
 export function isRefusedByDisk(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_DISK_FULL';
 }
 
-/** The owner's event loop starts threads, and it blocks. */
+/** The error for a blocked owner whose journal has died. Only the owner's event loop can restart it. */
 export function journalAwayError(state: string): TangoError {
-  const text = 'the journal starts again once this thread does not block';
+  const text =
+    "the journal's thread has exited, and cannot be restarted while this thread is blocked";
   return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}`);
 }
 
-/** The error of close(). `reason`: DISK_FULL, DISK_FAILED or STORE_REPLACED; 0 if a thread has died. */
+/**
+ * The error with which close() reports lost changes.
+ *
+ * @param reason DISK_FULL, DISK_FAILED or STORE_REPLACED, or 0 if a thread has died.
+ */
 export function endLostError(reason: number): TangoError {
   const code = reason === DISK_FULL ? 'ERR_DISK_FULL' : 'ERR_DISK_FAILED';
-  const why = reason === 0 ? ': a thread of the log has exited during close()' : '';
+  const why = reason === 0 ? ': a thread of the log exited during close()' : '';
   const text = `the log is closed, and its last changes could not be flushed${why}`;
   return new TangoError(code, text);
 }
 
-/** `reason`: what the sequencer refuses with, see there. */
+/** Converts the result of `sequencer.refused()` to an error. `state` says what became of the change. */
 export function diskError(reason: number, state: string): TangoError {
   if (reason === JOURNAL_ENDED) {
-    const text = 'the log was closed before the operation had ended';
+    const text = 'the log was closed before the operation completed';
     return new TangoError('ERR_ACTOR_EXITED', `${text}, ${state}`);
   }
   if (reason === DISK_FULL) {
-    const text = `the disk has no room for the log, ${state}: make room, and it goes on by itself`;
+    const text = `the disk is full, ${state}; free some space, and writes will succeed again`;
     return new TangoError('ERR_DISK_FULL', text);
   }
   const text =
     reason === STORE_REPLACED
-      ? `the store was deleted or replaced while it was open, ${state}: reads go on; close the log`
-      : `the disk has failed, ${state}: reads go on; close the log and look at the disk`;
+      ? `the store was deleted or replaced while it was open, ${state}; reads still work; close the log`
+      : `the disk has failed, ${state}; reads still work; close the log and check the disk`;
   return new TangoError('ERR_DISK_FAILED', text);
 }

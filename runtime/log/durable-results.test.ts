@@ -10,16 +10,16 @@ import { KeptResults } from './durable-results.ts';
 import type { LogClient } from './log-client.ts';
 import { AFTER_PAUSE } from './procedure.ts';
 
-const kept = suite('kept');
+const kept = suite('durable results');
 
-/** A client of a log of ten positions, none of which is on the disk. */
+/** Returns a client of an on-disk log with ten positions, none of which is durable yet. */
 function clientOfKept(): LogClient {
   const client = clientOfLog(10, { directory: 'none' });
   client.memory.sequencer.grantBelow(20);
   return client;
 }
 
-kept('what is held while a trim waits for the disk is not trimmed', () => {
+kept('a trim respects a hold that is taken while it waits for the disk', () => {
   const client = clientOfKept();
   const { sequencer } = client.memory;
   let held = Number.POSITIVE_INFINITY;
@@ -32,7 +32,7 @@ kept('what is held while a trim waits for the disk is not trimmed', () => {
   assert.is(sequencer.trimMark(), 3);
 });
 
-kept('who is refused for lack of room is told while the disk is full', () => {
+kept('reports ERR_DISK_FULL without waiting for the disk', () => {
   const client = clientOfKept();
   const told: unknown[] = [];
   const results = new KeptResults(client, { kick: () => {}, own: undefined, soon: () => {} });
@@ -43,7 +43,7 @@ kept('who is refused for lack of room is told while the disk is full', () => {
   assert.equal(told, [refusal]);
 });
 
-kept('a lone caller syncs in its own turn, until another one comes', () => {
+kept('a lone caller syncs in its own tick, until a second caller arrives', () => {
   const client = clientOfKept();
   const { sequencer, journalPen } = client.memory;
   journalPen.pass(Pen.JOURNAL, Pen.FREE);
@@ -71,7 +71,7 @@ kept('a lone caller syncs in its own turn, until another one comes', () => {
   assert.not(isAtOnce(1));
 });
 
-kept('the callers of one turn ask the journal once, at its end', () => {
+kept('the callers of one tick share one journal request at the end of the tick', () => {
   const client = clientOfKept();
   const atEnd: (() => void)[] = [];
   let requests = 0;

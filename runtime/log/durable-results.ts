@@ -1,4 +1,4 @@
-/** Waiting until the disk has what callers are told (protocol.md#durable). */
+/** Delays results until the entries that they depend on are durable (protocol.md#durable). */
 
 import { clientActor } from '../../actors/actor-ids.ts';
 import { MessageType } from '../../actors/message.ts';
@@ -15,17 +15,23 @@ import { Line } from './queue.ts';
 import type { Completion } from './settled.ts';
 
 const LOOK_MS = 1;
-/** What the successor of a journal thread that has died needs. */
+/** The pause before a retry after the journal's thread has died, while its replacement starts. */
 const SUCCESSOR_MS = 5;
-/** After a sync that took longer, no event loop is held up for the next one. */
+/**
+ * If the last sync took longer than this, async callers leave the next to the journal instead of blocking.
+ */
 const OWN_SYNC_MS_MAX = 1;
-/** After so many lone results in a row, only one in so many waits for others to share its sync. */
+/**
+ * After this many consecutive results with a single caller, the thread syncs in the same tick. Only one in
+ * this many results then waits a tick to see whether other callers could share the sync.
+ */
 const LONE_MAX = 16;
-const MAY_BE_LOST = 'what was changed last may be lost';
+const MAY_BE_LOST = 'the latest changes may be lost';
 
 /**
- * Ends once the disk has every position below `position`, however long it takes. Throws ERR_DISK_FAILED.
- * `mayBlock`: a blocking call may depend on this wait, see checkJournal().
+ * Waits, without a timeout, until every position below `position` is durable. Throws ERR_DISK_FAILED.
+ *
+ * @param mayBlock Whether a blocking call may depend on this wait. See checkJournal().
  */
 export function* untilKept(
   client: LogAccess,
@@ -40,7 +46,7 @@ export function* untilKept(
   }
 }
 
-/** Ends once the disk has every position below `position`, or refuses writes: it is full, or has failed. */
+/** Waits until every position below `position` is durable, or until the disk is full or has failed. */
 export function* untilDurableOrRefused(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.hasDurableMark) return;
@@ -59,25 +65,25 @@ function checkJournal(client: LogAccess): void {
   if (client.membership.keepsJournalAway?.()) throw journalAwayError(MAY_BE_LOST);
 }
 
-/** Ends once the disk knows up to where the log is trimmed. */
+/** Waits until the trim mark is durable. */
 export function* untilTrimsKept(client: LogAccess): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
   while (!(yield* ask(client, MessageType.JOURNAL_SYNC, 0))) checkJournal(client);
 }
 
-/** Ends once `isDone()`, or the disk takes nothing more. */
+/** Waits until `isDone()` returns true, or until the disk rejects writes. */
 export function* untilRefused(client: LogAccess, isDone: () => boolean): Procedure<void> {
   while (!isDone() && client.memory.sequencer.refused() === 0) yield* pause(LOOK_MS);
 }
 
-/** Ends once the disk has nothing at `position` any more. */
+/** Trims `position` in the store's file, and waits until the trim is durable. */
 export function* keepTrim(client: LogAccess, position: Position): Procedure<void> {
   if (!client.memory.capabilities.hasDurableMark) return;
   yield* untilKept(client, position + 1);
   while (!(yield* ask(client, MessageType.JOURNAL_TRIM, position))) checkJournal(client);
 }
 
-/** Wakes the journal, which looks only now and then. Ends once it has written, or after a while. */
+/** Wakes the journal, which otherwise only polls. Returns once it has written, or the request times out. */
 export function* hurryJournal(client: LogAccess): Procedure<void> {
   yield* send(client, MessageType.JOURNAL_SYNC, client.memory.sequencer.durableMark() + 1);
 }
@@ -87,7 +93,9 @@ function send(client: LogAccess, type: MessageType, position: Position): Procedu
   return call({ to, type, epoch: client.map.epoch, position });
 }
 
-/** False: there was no answer, and the journal may not have done it. */
+/**
+ * Sends a request to the journal. Returns false if there was no reply, so that it may not have been served.
+ */
 function* ask(client: LogAccess, type: MessageType, position: Position): Procedure<boolean> {
   const { outcome } = yield* send(client, type, position);
   if (outcome === SlotOutcome.OK) return true;
@@ -98,7 +106,7 @@ function* ask(client: LogAccess, type: MessageType, position: Position): Procedu
   return false;
 }
 
-/** At most the tail. Every position below it may leave the process. */
+/** Returns the end of the durable prefix of the log. Only entries below it may be sent out of the process. */
 export function keptTail(client: LogAccess): Position {
   const { sequencer, capabilities } = client.memory;
   return capabilities.hasDurableMark
@@ -119,32 +127,41 @@ interface Waiting {
   readonly end: (refusal: TangoError | undefined) => void;
 }
 
-/** The journal's step, taken by a thread that waits for it. */
+/** Lets a thread that waits for durability write the store's file itself, instead of waking the journal. */
 export interface OwnStep {
   readonly isClosed: boolean;
-  /** Raises the durable mark, unless another thread writes or something is in the way. Blocks. */
+  /**
+   * Writes and syncs the pending entries, unless another thread is writing or it cannot write now. Blocks.
+   */
   tryWrite(): void;
   close(): void;
 }
 
-/** What KeptResults needs of its thread. */
+/** What KeptResults needs from its thread. */
 export interface KeptThread {
-  /** A request has begun. */
+  /** Called after a request has been queued, so that the thread sends it. */
   kick(): void;
   readonly own: OwnStep | undefined;
-  /** Calls `task` once the event loop has served what is ready now; `isAtOnce`: in this turn. */
+  /**
+   * Schedules `task` after pending I/O has been handled, or at the end of this tick if `isAtOnce` is true.
+   */
   soon(task: () => void, isAtOnce: boolean): void;
 }
 
-/** What this thread's callers are told, once the disk has what it depends on. */
+/**
+ * Holds back the results of this thread's calls until the log is durable up to its tail at that time.
+ * Callers share syncs (group commit). A lone caller on a fast disk syncs the file itself, which saves
+ * waking the journal's thread.
+ */
 export class KeptResults {
   readonly #client: LogAccess;
   readonly #thread: KeptThread;
-  /** In the order of their positions. */
+  /** The waiting callers, in the order of their positions. */
   readonly #waiting = new Line<Waiting>();
   #isRunning = false;
   #writesSoon = false;
   #asksSoon = false;
+  /** The number of consecutive results that had no other caller waiting. */
   #lone = 0;
 
   constructor(client: LogAccess, thread: KeptThread) {
@@ -156,7 +173,7 @@ export class KeptResults {
     return this.#waiting.length > 0;
   }
 
-  /** A completion that tells `told` later. */
+  /** Wraps `told` in a completion that forwards the outcome once the log is durable. */
   after<T>(told: Completion<T>): Completion<T> {
     return {
       done: (value) =>
@@ -166,7 +183,10 @@ export class KeptResults {
     };
   }
 
-  /** As `result`, later. Awaits it, so that the stacks of errors name the functions that await this. */
+  /**
+   * Settles like `result`, once the log is durable. It uses `await` so that async stack traces include the
+   * callers.
+   */
   async told<T>(result: Promise<T>): Promise<T> {
     let value: T;
     try {
@@ -180,20 +200,20 @@ export class KeptResults {
     return value;
   }
 
-  /** Calls `end` once the disk has all that was granted before this call, or never will. */
+  /** Calls `end` once every position granted so far is durable, or with an error if that cannot happen. */
   when(end: Waiting['end']): void {
     const position = this.#client.tail();
     const isKept = position <= this.#client.memory.sequencer.durableMark();
-    // Results are told in order: earlier ones may be on the disk and not told yet.
+    // Results are reported in order, so this one waits behind any earlier results, even if it is durable.
     if (isKept && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
     const { journalFigures, journalPen } = this.#client.memory;
-    // A thread with several callers has better things to do than to wait for the disk.
+    // A thread with several callers has other work to do, and must not block on the disk.
     const isAlone = this.#thread.own?.isClosed === false && this.#waiting.length === 1;
     const isQuick = journalPen.isOffered && journalFigures[Figure.LAST_MS] < OWN_SYNC_MS_MAX;
     this.#lone = isAlone ? this.#lone + 1 : 0;
     if (!isAlone || !isQuick) {
-      // At the end of the turn, so that one sync serves all of its changes.
+      // Ask at the end of the tick, so that one sync covers all the changes of the tick.
       if (!this.#asksSoon) this.#thread.soon(() => this.ask(), true);
       this.#asksSoon = true;
       return;
@@ -203,7 +223,7 @@ export class KeptResults {
     this.#writesSoon = true;
   }
 
-  /** For a thread that blocks anyway. True: the disk has all that was granted before this call. */
+  /** Syncs the file in this thread, for a blocking call. Returns true if the whole log is now durable. */
   tryKeep(): boolean {
     if (this.#waiting.length > 0) return false;
     const { sequencer } = this.#client.memory;
@@ -220,14 +240,14 @@ export class KeptResults {
     this.ask();
   };
 
-  /** Asks the journal for what callers wait for. */
+  /** Starts asking the journal to sync what the waiting callers need. */
   ask(): void {
     this.#asksSoon = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
     this.#isRunning = true;
     this.#client.run(this.#serve(), {
       done: () => {},
-      // The thread leaves the log.
+      // This happens only when the thread leaves the log.
       failed: (error) => {
         this.#isRunning = false;
         this.#end(Number.POSITIVE_INFINITY, error as TangoError);
@@ -236,7 +256,7 @@ export class KeptResults {
     this.#thread.kick();
   }
 
-  /** One request at a time, for the first that waits: the disk takes many positions at once. */
+  /** Sends one request at a time, for the first waiting caller. One sync usually covers many callers. */
   *#serve(): Procedure<void> {
     try {
       while (this.#waiting.first !== undefined) {
@@ -253,6 +273,7 @@ export class KeptResults {
     }
   }
 
+  /** Reports the result to every caller that waits for a position up to `position`. */
   #end(position: Position, refusal: TangoError | undefined): void {
     const ended: Waiting[] = [];
     while (this.#waiting.first !== undefined && this.#waiting.first.position <= position) {

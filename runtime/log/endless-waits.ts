@@ -1,36 +1,41 @@
 /**
- * Keeps a thread alive while a call of it waits for a change, and warns of waits that no thread is left to
- * end: a forgotten take() in a test. The main thread warns once, with the place of the call if it is its own.
+ * Keeps a thread alive while one of its calls waits for a change, and warns about waits that no thread is
+ * left to end, such as a forgotten take() in a test. The main thread warns once, and includes the stack of
+ * the call if the call is its own.
  *
- * Other threads say in the thread table that they only wait. Once all of them have said so for a while, the
- * main thread is no longer held, and Node tells whether anything else is left to it. Not before: other
- * listeners for `beforeExit`, as in a test framework or a program that closes its log, take it for the end.
+ * A worker records in the thread table that only a wait keeps it alive (it is "held"). Once all workers
+ * have been held for a while, the main thread unrefs its timer, and `beforeExit` shows whether it has any
+ * other work. It must not do so earlier: other `beforeExit` listeners, in a test framework or in a program
+ * that closes its log, would assume that the process is exiting.
  */
 import { isMainThread } from 'node:worker_threads';
 import { stackOf } from '../../common/tango-error.ts';
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 
 const LOOK_MS = 1000;
-/** In a row before there is a warning: threads may still come, and what holds none may still end a wait. */
+/**
+ * The number of consecutive idle polls before a warning. The delay allows for threads that are about to
+ * attach, and for unreferenced timers that may still end a wait.
+ */
 const LOOKS = 4;
 
-/** A client of a log in this thread. */
+/** One connection of this thread to a log. */
 export interface WaitingClient {
-  /** The same for all clients of one log. */
+  /** Identifies the log. It is the same for all clients of one log. */
   readonly log: string;
-  /** Threads and further clients that are attached to it, this one included. */
+  /** Returns the number of clients that are attached to the log, including this one. */
   attached(): number;
-  /** Those of them that only a wait keeps alive. */
+  /** Returns how many of those clients are kept alive only by a wait. */
   held(): number;
   setHeld(isHeld: boolean): void;
 }
 
 const clients = new Set<WaitingClient>();
-/** In order; `place` has the stack of the call. */
+/** The pending waits, oldest first. `place` holds the stack of the call. */
 const waits = new Set<{ readonly hasSignal: boolean; readonly place: Error | undefined }>();
-/** Holds the thread while it waits. */
+/** The poll timer. It is referenced during a wait, which keeps the thread alive. */
 let looking: Timer | undefined;
-/** In a row at which only waits were left. */
+/** The number of consecutive polls that found nothing but waits. */
 let looks = 0;
 let isTold = false;
 
@@ -44,7 +49,10 @@ export function removeClient(client: WaitingClient): void {
   letGo();
 }
 
-/** Call once there is a client or a wait less: a wait goes on for a moment after its log was closed. */
+/**
+ * Unrefs the timer if no wait is left, and stops it if no client is left either. Call it after removing a
+ * client or a wait: a wait can briefly outlive its log.
+ */
 function letGo(): void {
   if (waits.size > 0) return;
   looking?.unref();
@@ -53,7 +61,7 @@ function letGo(): void {
   looking = undefined;
 }
 
-/** Call when a call begins to wait; what is returned ends that. */
+/** Registers a call that starts to wait. Returns the function to call when the wait ends. */
 export function beginWait(signal: AbortSignal | undefined): () => void {
   const hasSignal = signal !== undefined;
   const isNamed = isMainThread && !isTold && !hasSignal;
@@ -68,7 +76,7 @@ export function beginWait(signal: AbortSignal | undefined): () => void {
 }
 
 function look(): void {
-  // A signal may still end the others.
+  // A wait with a signal does not count as forgotten, because the signal may still end it.
   const isForgotten = [...waits].some(({ hasSignal }) => !hasSignal);
   if (!isMainThread) {
     if (!isForgotten || !isIdle()) return goOn();
@@ -81,12 +89,12 @@ function look(): void {
       process.on('beforeExit', tell);
       looking?.unref();
     }
-    // Other threads hold this one, and Node will not tell.
+    // Workers keep the main thread alive, so `beforeExit` has not fired. Warn directly.
     if (looks > LOOKS && isIdle()) tell();
   }
 }
 
-/** Something else than waiting is left to do, or a wait has ended. */
+/** Resets the count of idle polls, because there is other work or a wait has ended. */
 function goOn(): void {
   if (looks === 0) return;
   looks = 0;
@@ -95,7 +103,7 @@ function goOn(): void {
   if (waits.size > 0) looking?.ref();
 }
 
-/** Whether waits are all that is left to the other threads, in all logs that are open here. */
+/** Returns whether all other threads only wait, in every log that this thread has open. */
 function areOthersHeld(): boolean {
   let held = waits.size;
   for (const client of clients) {
@@ -106,18 +114,18 @@ function areOthersHeld(): boolean {
   return held > 0;
 }
 
-/** Whether this thread has nothing that could do something by itself, as far as Node lists that. */
+/** Returns whether this thread has no active resource, as listed by Node, that could run code by itself. */
 function isIdle(): boolean {
-  // FIRST: looking at a stream makes it.
+  // Count the streams FIRST: accessing a standard stream creates it, which changes the list below.
   const atRest = isMainThread ? standardStreams() : 0;
   const left = process.getActiveResourcesInfo().filter((resource) => resource !== 'CloseReq');
-  // The main thread may be told something by threads that are not attached.
+  // With an IPC channel, the main thread may still get a message from another process.
   if (isMainThread) return !process.connected && left.length === atRest;
-  // The timer that holds the thread.
+  // The one remaining resource is the poll timer.
   return left.filter((resource) => resource !== 'MessagePort').length <= 1;
 }
 
-/** How many of the resources that Node lists are standard streams at rest; Infinity: input is awaited. */
+/** Counts the active resources that are idle standard streams. Returns Infinity if stdin is being read. */
 function standardStreams(): number {
   const { stdin, stdout, stderr } = process;
   const isRead = stdin.readableFlowing !== null && !stdin.isPaused() && !stdin.readableEnded;
@@ -131,8 +139,8 @@ function tell(): void {
   isTold = true;
   goOn();
   const text =
-    'only calls that wait for a change keep this process alive, and no thread is left to make one: ' +
-    'end them with a signal, end their threads, or close the log';
+    'this process is kept alive only by calls that wait for a change, and no thread is left to make one; ' +
+    'abort the calls with a signal, terminate their threads, or close the log';
   const place = [...waits].find((wait) => wait.place !== undefined)?.place;
   const detail = (stackOf(place ?? {}) ?? '').replace(/^.*\n/, '');
   process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_ENDLESS_WAIT', detail });

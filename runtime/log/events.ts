@@ -1,25 +1,41 @@
-/**
- * What is published on `node:diagnostics_channel`, each under `tangolog:` and its name
- * (docs/operations/metrics.md).
- */
+/** Publishes events on `node:diagnostics_channel`. See docs/operations/metrics.md. */
 import { type Channel, channel } from 'node:diagnostics_channel';
 import type { TangoError } from '../../common/tango-error.ts';
 import { queueMicrotask } from '../../shared-memory/real-time.ts';
 
-/** The message of each channel: `TangoEvents['conflict']` is that of `tangolog:conflict`. */
+/**
+ * The messages that the log publishes on `node:diagnostics_channel`. Each field is the message type of the
+ * channel `tangolog:<field>`. For example, `TangoEvents['conflict']` is published on `tangolog:conflict`.
+ * See docs/operations/metrics.md.
+ */
 export interface TangoEvents {
-  /** An attempt of a transaction has lost. `attempt`: from 1. `key`: undefined for the whole object. */
+  /**
+   * Published when an attempt of a transaction aborts because of a conflict. `attempt` counts from 1.
+   * `reads` lists the `object` and `key` of everything that the attempt read, at least one of which has
+   * changed. `key` is `undefined` for a read of the whole object.
+   */
   readonly conflict: {
     readonly attempt: number;
     readonly reads: readonly { readonly object: string; readonly key: unknown }[];
   };
-  /** A call is refused with ERR_LOG_FULL. */
+  /** Published when a call fails with `ERR_LOG_FULL`. `error` is the error that the call throws. */
   readonly full: { readonly error: TangoError };
-  /** This thread has written one. `position`: what it covers, exclusive. `bytes`: of all states. */
+  /**
+   * Published when this thread has written a checkpoint. It covers the log below `position`. `bytes` is the
+   * size of all objects, and `ms` is the time from start to end, during which other work continues.
+   */
   readonly checkpoint: { readonly position: number; readonly bytes: number; readonly ms: number };
-  /** This thread has learnt that its session has ended. `writer`: as in LockHolder. */
+  /**
+   * Published when this thread learns that its session has expired, so that its locks and ephemeral nodes
+   * are lost. `writer` identifies the thread, as in {@link LockHolder}.
+   */
   readonly 'session-expired': { readonly writer: number };
-  /** An attempt has failed. `error`: what the job threw, or an Error that says that its thread has ended. */
+  /**
+   * Published when a job throws in this thread, or when this thread is the first to find that a job's
+   * worker has died. `object` is the name of the job queue, `key` is the job's key, and `attempt` counts
+   * from 1. `retriesLeft` is 0 after the last attempt. `error` is what the job threw, or an `Error` saying
+   * that the worker exited.
+   */
   readonly 'job-failed': {
     readonly object: string;
     readonly key: string;
@@ -27,19 +43,25 @@ export interface TangoEvents {
     readonly retriesLeft: number;
     readonly error: unknown;
   };
-  /** This thread has learnt of a new projection. */
+  /**
+   * Published when this thread learns that the log has other storage units or another sequencer. `epoch` is
+   * the epoch of the new projection.
+   */
   readonly reconfigured: { readonly epoch: number };
 }
 
-/** A thread that only makes blocking calls never gets to its events: they must not fill its memory. */
+/**
+ * The most events that may be queued. A thread that only makes blocking calls never runs the microtasks
+ * that deliver them, and must not run out of memory.
+ */
 const WAITING_MAX = 10_000;
 
 const channels: Partial<Record<keyof TangoEvents, Channel>> = {};
 let waiting = 0;
 
 /**
- * `message` is called at once, and only if there are subscribers. These run AFTER the step that is under
- * way, so they may use the log.
+ * Publishes an event. `message` is called immediately, and only if there are subscribers. The subscribers
+ * run in a microtask, AFTER the current step, so they can use the log.
  */
 export function publish<N extends keyof TangoEvents>(name: N, message: () => TangoEvents[N]): void {
   const to = (channels[name] ??= channel(`tangolog:${name}`));

@@ -10,7 +10,7 @@ import type { LogClient } from './log-client.ts';
 const feeds = suite('feeds');
 const DEADLINE_MS = 10_000;
 
-/** Of a log to which others append all the time: each look finds another tail. */
+/** Returns a client of a log that other threads append to constantly: every read finds a higher tail. */
 function busyClient(): LogClient {
   let tail = 0;
   const sequencer = { refused: () => 0 };
@@ -19,13 +19,13 @@ function busyClient(): LogClient {
   return { tail: () => tail++, arrivals, memory } as unknown as LogClient;
 }
 
-feeds('one that finds nothing for itself leaves the thread to others', async () => {
+feeds('a feed that finds no matching entries yields to the event loop', async () => {
   let looks = 0;
   let found: string | undefined;
   const bounds = { to: undefined, isKept: true, signal: undefined, checkOpen: () => {} };
   const next = async (): Promise<string | undefined> => {
-    // Otherwise a loop without turns would keep this test from failing.
-    if (++looks === 1e5) throw new Error('it looks again and again');
+    // Without this limit, a loop that never yields would hang the test instead of failing it.
+    if (++looks === 1e5) throw new Error('the feed polls without yielding');
     return found;
   };
   const delivered = new Feed(busyClient(), bounds, { position: 0, next }).next();

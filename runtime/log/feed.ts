@@ -1,6 +1,7 @@
 /**
- * What all feeds have in common: they deliver what is in the log, wait for more, and end when told to. With
- * an async generator alone, return() would wait behind a next() that waits for an entry.
+ * The iterator behind `log.entries()` and `tango.changes()`. It delivers what is in the log, waits for
+ * more, and can be ended at any time. A plain async generator would not do: its return() queues behind a
+ * next() that is waiting for an entry.
  */
 
 import { abortedError } from '../../common/arguments.ts';
@@ -14,41 +15,41 @@ import { type Pin, pinLog } from './pins.ts';
 import { inTurns } from './turns.ts';
 
 /**
- * Between two looks that have found nothing, twice as long each time: other threads may append all the time
- * what is not for this feed, and each ring costs them time.
+ * The pause after a read that found nothing, which doubles each time. Other threads may constantly append
+ * entries that are not for this feed, and every notification costs those threads time.
  */
 const [PAUSE_MS, PAUSE_MS_MAX] = [1, 25];
 
 export interface FeedSource<T> {
   /** The lowest position that the source has yet to read. */
   readonly position: Position;
-  /** What comes next within `reach`; undefined: there is nothing now. */
+  /** Reads the next item below `reach.limit`. Resolves to undefined if there is none at present. */
   next(reach: Reach): Promise<T | undefined>;
 }
 
 export interface Reach {
-  /** Exclusive; -1 once the feed has been told to end. */
+  /** The position up to which the source may read, exclusive. It becomes -1 when the feed is ended. */
   readonly limit: Position;
 }
 
 export interface FeedBounds {
-  /** Exclusive, cut to the tail when the iteration begins; undefined: the feed never ends. */
+  /** The end, exclusive. It is capped at the tail when iteration begins. Undefined for an endless feed. */
   readonly to: Position | undefined;
-  /** Whether it delivers only what the disk has, and waits for that. */
+  /** Whether the feed delivers only durable entries, and waits for entries to become durable. */
   readonly isKept: boolean;
   readonly signal: AbortSignal | undefined;
-  /** Throws once the log is closed. */
+  /** Throws if the log is closed. */
   readonly checkOpen: () => void;
 }
 
-/** An iterable whose iterators are feeds. It pins the log from `from` on until the first feed takes over. */
+/** Returns an iterable whose iterators are feeds. It pins the log at `from` until the first feed exists. */
 export function feedIterable<T>(
   client: LogClient,
   bounds: FeedBounds,
   from: Position,
   newSource: () => FeedSource<T>,
 ): AsyncIterable<T> {
-  // The function owns the pin, since a caller may keep it without the iterable.
+  // The function owns the pin, because a caller may retain the function without the iterable.
   const newFeed = (): Feed<T> => {
     const feed = new Feed(client, bounds, newSource());
     pin.release();
@@ -66,9 +67,9 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   readonly #reach = { limit: 0 };
   readonly #delivered = this.#deliver();
   #pauseMs = PAUSE_MS;
-  /** Set while there is nothing to deliver. */
+  /** Unregisters the wait from beginWait(). It is set while there is nothing to deliver. */
   #endWait: (() => void) | undefined;
-  /** Ends the pause under way. */
+  /** Ends the current pause early. */
   #wake = (): void => {};
 
   constructor(client: LogClient, bounds: FeedBounds, source: FeedSource<T>) {
@@ -82,13 +83,13 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     return inTurns(this.#delivered.next());
   }
 
-  /** Ends the feed, and every next() that waits. */
+  /** Ends the feed, including every pending next(). */
   return(): Promise<IteratorResult<T, undefined>> {
     this.#end();
     return this.#delivered.return(undefined);
   }
 
-  /** As return(); rejects with `error`. */
+  /** Ends the feed like return(), and rejects with `error`. */
   throw(error: unknown): Promise<IteratorResult<T, undefined>> {
     this.#end();
     return this.#delivered.throw(error);
@@ -108,7 +109,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#goOn();
   }
 
-  /** There is something to deliver, or the feed ends. */
+  /** Stops waiting, because there is an item to deliver or the feed has ended. */
   #goOn(): void {
     this.#wake();
     this.#endWait?.();
@@ -116,16 +117,19 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#pauseMs = PAUSE_MS;
   }
 
-  /** True once the feed has been told to end. */
+  /** Returns whether the log has grown past the last read. It also returns true once the feed has ended. */
   readonly #hasNews = (): boolean => {
     this.#bounds.checkOpen();
     checkKept(this.#client);
     return keptTail(this.#client) > this.#reach.limit;
   };
 
-  /** Until there may be more to deliver, the signal is raised, or the feed ends. Keeps the thread alive. */
+  /**
+   * Waits until there may be more to deliver, the signal is aborted or the feed ends. Keeps the thread
+   * alive.
+   */
   async #pause(signal: AbortSignal | undefined): Promise<void> {
-    // It would not tell again.
+    // An aborted signal does not fire its event again.
     if (signal?.aborted) return;
     this.#endWait ??= beginWait(signal);
     const pauseMs = this.#pauseMs;
@@ -133,7 +137,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     let forget: (() => void)[] = [];
     await new Promise<void>((wake) => {
       this.#wake = wake;
-      // What fails in there fails again at the next look.
+      // An error only ends the pause. The next read throws it again.
       const listen = (): void => void this.#untilNews().then(wake, wake);
       forget = [whenAborted(signal, wake), wakeAfter(pauseMs, listen)];
     });
@@ -147,9 +151,9 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
       await client.arrivals.next(this.#hasNews);
       const before = tail;
       tail = client.tail();
-      // It was quiet for a while: what comes next is delivered at once.
+      // The log was idle during the wait, so reset the backoff to deliver the next entry promptly.
       if (tail === before) this.#pauseMs = PAUSE_MS;
-      // On its way to the disk.
+      // The new entries are not durable yet.
       else if (!this.#hasNews()) await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
     }
   }
@@ -175,7 +179,8 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
         }
       }
     } catch (error) {
-      // A feed without an end has come to it. One with an end lacks something.
+      // Closing the log is the normal end of an endless feed. A bounded feed would be incomplete, so it
+      // throws.
       if (to !== undefined || !isClosing(error)) throw error;
     } finally {
       this.#end();

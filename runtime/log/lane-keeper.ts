@@ -1,6 +1,6 @@
 /**
- * Keeps a thread's Lane open: makes one for each projection, and looks at everything that may stand against
- * it. Rare conditions belong here, not into Lane.append.
+ * Manages a thread's Lane, the fast path for appends. It creates a lane for each projection, and checks
+ * every condition that could prevent its use. Checks for rare conditions belong here, not in Lane.append.
  */
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -13,7 +13,10 @@ import { LOG_NEWS, NEWS_STREAMS } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from './log-access.ts';
 import { ENTRY_BYTES } from './log-space.ts';
 
-/** A longer payload is staged BEFORE it has a position: readers would wait for it, and a filler be faster. */
+/**
+ * The largest payload for the fast path. A larger payload is staged BEFORE it gets a position. Otherwise
+ * readers would wait during the copy, and might fill the position.
+ */
 const PAYLOAD_BYTES_MAX = 64 * 1024;
 
 export class LaneKeeper {
@@ -26,7 +29,10 @@ export class LaneKeeper {
     this.#capacity = capacity;
   }
 
-  /** As Lane.append, in a flight of its own. */
+  /**
+   * Calls Lane.append within a flight. If the lane declines, revalidates it and tries once more. Returns
+   * the position, or DECLINED if the caller must use the slow path.
+   */
   append(
     payload: Uint8Array,
     streams: ArrayLike<number>,
@@ -49,7 +55,8 @@ export class LaneKeeper {
         position = this.#look()?.append(payload, streams, kind, sequence, seen, only) ?? DECLINED;
       }
     } catch (error) {
-      // The caller's stack may be full. The entry may be in the log: no other one gets its number.
+      // This may be a stack overflow. The entry may be in the log, so its sequence number must not be
+      // reused.
       client.sequence = sequence;
       throw error;
     } finally {
@@ -68,7 +75,7 @@ export class LaneKeeper {
     shared[APPENDS]++;
     own[APPENDED_BYTES] += length;
     shared[APPENDED_BYTES] += length;
-    // LogSpace.add(), inlined: two more calls would be noticeable while this code is cold.
+    // This is LogSpace.add(), inlined: two more calls would be noticeable while the code is cold.
     space.pending += ENTRY_BYTES + streams.length * space.streamBytes + length;
     if (space.pending >= space.flushBytes) space.flush();
     if (begunMs !== undefined) {
@@ -78,7 +85,7 @@ export class LaneKeeper {
     return position;
   }
 
-  /** As Lane.place, in a flight of its own. */
+  /** Calls Lane.place within a flight. If the lane declines, revalidates it and tries once more. */
   place(position: number, entry: PlacedEntry, headers: Int32Array): boolean {
     const { flight } = this.#client;
     flight.enter();
@@ -90,12 +97,12 @@ export class LaneKeeper {
     }
   }
 
-  /** The lane, if nothing stands against it now. */
+  /** Checks every condition for the fast path and reopens the lane. Returns undefined if one fails. */
   #look(): Lane | undefined {
     const client = this.#client;
     const { memory } = client;
     const { sequencer, threads } = memory;
-    // BEFORE everything else: what comes later raises another notice.
+    // Read the notice count BEFORE the checks, so that any later change closes the lane again.
     const seen = threads.notices();
     this.#lane?.close();
     if (!client.isCurrent) client.refreshProjection();

@@ -1,19 +1,23 @@
 /**
- * Calls with `durability: 'later'` do not wait for the disk, and a thread could end before its last changes
- * are written. Once it has nothing else to do, it waits for them.
+ * Flushes on-disk logs before the owner's thread exits. Calls with `durability: 'later'` do not wait for
+ * the disk, so the thread could otherwise exit before its last changes are written.
  */
 import { TangoError } from '../../common/tango-error.ts';
 
-/** A log on disk, as its owner has it. */
+/** The part of the owner's Tango that is needed to flush an on-disk log. */
 export interface LaggingLog {
   flush(): Promise<void>;
   stats(): { thread: { appends: number }; disk: { behind: number } | undefined };
 }
 
-/** With the number of appends of this thread when it last waited at its end. */
+/** The registered logs. `appends` is this thread's append count at the last flush from `beforeExit`. */
 const logs = new Map<LaggingLog, { readonly mayLag: () => boolean; appends?: number }>();
 
-/** `mayLag`: whether any thread has made such calls. */
+/**
+ * Registers a log to be flushed on `beforeExit`.
+ *
+ * @param mayLag Returns whether any thread has used `durability: 'later'`.
+ */
 export function flushAtEnd(log: LaggingLog, mayLag: () => boolean): void {
   if (logs.size === 0) process.on('beforeExit', flushAll);
   logs.set(log, { mayLag });
@@ -23,14 +27,17 @@ export function forgetEnd(log: LaggingLog): void {
   if (logs.delete(log) && logs.size === 0) process.off('beforeExit', flushAll);
 }
 
-/** Node calls this again after each wait. Appends of other threads alone do not keep this one alive. */
+/**
+ * Flushes each log to which this thread has appended since the last call. Node emits `beforeExit` again
+ * after each flush. Appends by other threads are ignored, so that they cannot keep this thread alive.
+ */
 function flushAll(): void {
   for (const [log, before] of logs) {
     if (!before.mayLag()) continue;
     const { disk, thread } = log.stats();
     if (disk?.behind === 0 || thread.appends === before.appends) continue;
     before.appends = thread.appends;
-    // No call is left that could report a failed disk.
+    // No caller is left to report a disk failure to, so it becomes an unhandled rejection.
     log.flush().catch((error) => {
       if (!(error instanceof TangoError && error.code === 'ERR_CLOSED')) throw error;
     });

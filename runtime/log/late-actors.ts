@@ -1,17 +1,17 @@
 /**
- * On the mailbox link a single append waits for one actor after the other. While more threads are busy than
- * there are cores, that may take milliseconds: then the client writes the next entries by itself, as on the
- * direct link, before it asks the actors again.
+ * Detects slow actors on the mailbox link. A single append waits for each actor in turn, which can take
+ * milliseconds if more threads are busy than there are cores. The client then writes a number of entries
+ * itself, as on the direct link, before it tries the actors again.
  */
 import type { ActorContext } from '../../actors/actor.ts';
 import type { Completion } from './settled.ts';
 
-/** They are late if most of so many appends in a row have waited for longer. */
+/** The actors count as slow if most appends in a sample of APPENDS take longer than LATE_MS. */
 const APPENDS = 32;
 const LATE_MS = 0.1;
-/** For actors that were late the last time. */
+/** The smaller sample size that is used if the actors were slow in the previous sample. */
 const APPENDS_AGAIN = 8;
-/** So many appends do without late actors, and twice as many each further time. */
+/** The number of appends that bypass slow actors. It doubles each time that they are still slow. */
 const SPARED = 256;
 const SPARED_MAX = 4096;
 
@@ -19,18 +19,18 @@ export class LateActors {
   #appends = 0;
   #late = 0;
   #judgedAfter = APPENDS;
-  /** Appends that still do without them. */
+  /** The number of appends that will still bypass the actors. */
   #spared = 0;
   #sparedNext = SPARED;
 
-  /** Whether the next append does without the actors; counts it. */
+  /** Returns whether the next append bypasses the actors, and counts it if so. */
   isSpared(): boolean {
     if (this.#spared === 0) return false;
     this.#spared--;
     return true;
   }
 
-  /** For an append that waits for them alone. */
+  /** Wraps `completion` to time an append. Use it only if no other operation is in progress. */
   timed(completion: Completion<number>, context: ActorContext): Completion<number> {
     const begunMs = context.now();
     return {

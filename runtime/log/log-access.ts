@@ -1,4 +1,4 @@
-/** What a procedure needs of the client that runs it: the log as one thread sees it. */
+/** The base class of LogClient: one thread's view of the log, and everything that a procedure needs. */
 
 import type { ActorContext } from '../../actors/actor.ts';
 import { isUnitActor, type UnitId, unitIndex } from '../../actors/actor-ids.ts';
@@ -18,69 +18,69 @@ import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 import type { Completion } from './settled.ts';
 
-/** Once this much of a unit is in use, its actor should be there to reclaim memory. */
+/** Once a unit has used this much memory, the actor threads are started so that they can reclaim it. */
 const UNSERVED_BYTES = 4 * 1024 * 1024;
 
-/** What is appended; the arguments are valid. */
+/** An entry to append. Its fields have been validated. */
 export interface Appended {
   readonly payload: Uint8Array;
   readonly streams: ArrayLike<number>;
-  /** It frees space, as a checkpoint does: neither the limit nor a full disk refuses it. */
+  /** Whether the entry frees space, like a checkpoint. Neither the limit nor a full disk rejects it. */
   readonly urgent: boolean;
   readonly kind: EntryKind;
 }
 
-/** How a thread changes a log that follows that of a cluster: runtime/cluster/gateway-calls.ts. */
+/** The calls through which a thread changes a log in etcd. See runtime/cluster/gateway-calls.ts. */
 export interface GatewayCalls {
-  /** As LogAccess.append. */
+  /** Appends an entry, like LogAccess.append. */
   append(entry: Appended, completion: Completion<number>): void;
-  /** Forgets the prefix in every process; this one has done so by then. */
+  /** Trims the prefix below `position` in every process. Returns once this process has trimmed it. */
   trim(position: number): Procedure<void>;
-  /** The same for one position. */
+  /** Trims one position in every process. Returns once this process has trimmed it. */
   trimOne(position: number): Procedure<void>;
-  /** One past whatever had been appended anywhere before the call; this process has it by then. */
+  /** Waits until this process has every entry appended anywhere before the call, and returns their end. */
   sync(): Procedure<number>;
 }
 
 export interface LogAccessOptions
   extends Pick<LogAccess, 'memory' | 'incarnation' | 'times' | 'flight' | 'link' | 'membership'> {
-  /** Repairs the log when no other thread does; without it the client only waits. */
+  /** Repairs the log if no other thread does. Without this function, the client only waits. */
   readonly repair?: (client: LogAccess) => Procedure<void>;
 }
 
 export abstract class LogAccess {
   readonly memory: LogMemory;
-  /** Of the thread: tenant of chunks, writer of entries. */
+  /** The thread's incarnation. It identifies the thread as a writer of entries and a tenant of chunks. */
   readonly incarnation: number;
   readonly times: ClientTimes;
   readonly flight: Flight;
   readonly link: LinkKind;
   readonly membership: Membership;
-  /** Of a thread that does not change the log by itself. */
+  /** Set for a log in etcd, where the thread sends its changes to the gateway instead of writing them. */
   abstract readonly gateway: GatewayCalls | undefined;
   readonly counters: Tally;
   readonly space: LogSpace;
   readonly scratch = new PayloadScratch();
-  /** Threads that are presumed dead although they have not exited. */
+  /** The threads that are presumed dead although they have not exited. */
   readonly suspects = new Set<ThreadIndex>();
-  /** The projection this thread acts under. */
+  /** The projection that this thread currently uses. */
   map: ProjectionMap;
-  /** Of the host: there from start() on. */
+  /** The clock, timers and mailbox of the actor host. It is set by start(). */
   context!: ActorContext;
-  /** The thread blocks until an operation has ended. */
+  /** Whether the thread is inside a blocking call. */
   isBlocked = false;
-  /** The owner may not have started their threads yet. */
+  /** Starts the actor threads if the owner has deferred starting them. */
   needsActors = (): void => {};
-  /** Called after one in APPENDS_PER_TIMED appends through a lane, which never wait for another thread. */
+  /** Called after one in APPENDS_PER_TIMED fast-path appends. They never wait, so polling happens here. */
   onTimedAppend = (): void => {};
-  /** The number of this writer's last append: there is none without an entry. */
+  /** The sequence number of this thread's last append. */
   sequence = 0;
-  /** For whatever this thread sends: it is copied before the call that sends it returns. */
+  /** A reusable message for everything that this thread sends. Sending copies it. */
   readonly outgoing = new Message();
   readonly #repair: LogAccessOptions['repair'];
-  /** By the index of the memory. */
+  /** This thread's staging area in each unit, by unitIndex(). */
   #places: ({ unit: UnitId; staging: Staging } | undefined)[] = [];
-  /** Of a projection whose sequencer serves: see isTail(). */
+  /** The last epoch in which the sequencer was known to be serving. See isTail(). */
   #tailEpoch = -1;
   #repairing = false;
 
@@ -98,8 +98,8 @@ export abstract class LogAccess {
   }
 
   /**
-   * Appends `payload` to `streams`; the arguments are valid (SharedLog checks them). Copies the payload
-   * before it returns, and does not block. Done: every replica of the chain has the entry, at this position.
+   * Appends `payload` to `streams`. The caller has validated the arguments. The call copies the payload and
+   * does not block. `completion` gets the position once every replica of the chain holds the entry.
    */
   abstract append(
     payload: Uint8Array,
@@ -109,18 +109,21 @@ export abstract class LogAccess {
     kind?: EntryKind,
   ): void;
 
-  /** Runs a procedure; `completion` is told once. The first steps run before the call returns. */
+  /** Runs a procedure and reports its outcome to `completion`. It may start before the call returns. */
   abstract run<T>(procedure: Procedure<T>, completion: Completion<T>): void;
 
-  /** The next position that has not been granted. A sequencer that was replaced knows an old tail. */
+  /**
+   * Returns the next position to be granted. Refreshes the projection, as an old sequencer's tail is stale.
+   */
   tail(): number {
     if (!this.isCurrent) this.refreshProjection();
     return tailOf(this.memory, this.map);
   }
 
   /**
-   * Whether nothing was granted at or above `position`, which is at most the tail. Two loads once the
-   * sequencer is known to serve: all tokens come from it until the next projection.
+   * Returns whether `position`, which must not exceed the tail, is still the tail. This costs two atomic
+   * loads once the sequencer is known to be serving, because it grants all tokens until the next
+   * projection.
    */
   isTail(position: number): boolean {
     const { memory } = this;
@@ -132,36 +135,40 @@ export abstract class LogAccess {
     return isTail;
   }
 
-  /** Whether `position` is read from the store's file: the storage units may have dropped it. */
+  /** Returns whether `position` must be read from the store's file, as the units may have dropped it. */
   isEvicted(position: number): boolean {
     const { file, sequencer } = this.memory;
     return file !== undefined && position < sequencer.windowMark();
   }
 
-  /** This thread moves the log to a cluster: no thread appends until its event loop has the answer. */
+  /**
+   * Whether this thread holds the sequencer's lock to migrate the log. No thread can append until this
+   * thread's event loop has received the reply from etcd.
+   */
   get isMoving(): boolean {
     return this.memory.sequencer.lockOwner() === this.incarnation;
   }
 
-  /** Whether `map` is the latest projection: one load. */
+  /** Whether `map` is the latest projection. This costs one atomic load. */
   get isCurrent(): boolean {
     return this.memory.layoutStore.newestEpoch() === this.map.epoch;
   }
 
-  /** Adopts a newer projection if there is one; never a lower epoch (protocol.md#reconfigure). */
+  /** Adopts the latest projection if it is newer, and returns whether it was (protocol.md#reconfigure). */
   refreshProjection(): boolean {
     const latest = this.memory.layoutStore.latest();
     if (latest === undefined || latest.epoch <= this.map.epoch) return false;
     this.map = new ProjectionMap(latest);
-    // The memory of a removed unit is no longer this thread's: it may already have been wiped.
+    // Forget the staging areas in removed units, whose memory may already have been wiped.
     this.#places = this.#places.map((one) => (one && this.map.has(one.unit) ? one : undefined));
     publish('reconfigured', () => ({ epoch: latest.epoch }));
     return true;
   }
 
   /**
-   * Begins a flight, or nests another one, that knows the latest projection: until exit() no unit of it
-   * is wiped, and every seal is seen. Everything that changes a unit's memory happens in one.
+   * Begins a flight and adopts the latest projection. A flight is a short critical section that
+   * reconfigurations wait for: until exit(), no unit of the projection is wiped, and every earlier seal is
+   * visible. All changes to a unit's memory happen in a flight. Flights can be nested.
    */
   enter(): void {
     this.flight.enter();
@@ -181,7 +188,9 @@ export abstract class LogAccess {
     }
   }
 
-  /** Runs foreign code out of flight, so that no seal has to wait for it. */
+  /**
+   * Suspends the flight while application code runs, so that a reconfiguration need not wait for that code.
+   */
   outside<T>(body: () => T): T {
     if (this.flight.depth === 0) return body();
     try {
@@ -191,14 +200,14 @@ export abstract class LogAccess {
     }
   }
 
-  /** This thread's place to stage entries of `unit`; NOWHERE once the unit is gone. */
+  /** Returns this thread's staging area in `unit`, or NOWHERE if the unit has been removed. */
   staging(unit: UnitId): StagingPlace {
     const place = this.#places[unitIndex(unit)];
     if (place?.unit === unit) return place.staging;
     return this.map.has(unit) ? this.stagingOf(unit) : NOWHERE;
   }
 
-  /** The same of a unit that is part of the log. */
+  /** Returns this thread's staging area in a unit of the current projection, and creates it if necessary. */
   stagingOf(unit: UnitId): Staging {
     const { chunks } = this.memory.unit(unit);
     const index = unitIndex(unit);
@@ -211,7 +220,7 @@ export abstract class LogAccess {
     return this.#places[index].staging;
   }
 
-  /** Gives back the staging chunks in which nothing is under way; they are leased again when needed. */
+  /** Releases the staging chunks that no append is using. They are leased again when they are needed. */
   rest(): void {
     this.memory.sequencer.recover(this.incarnation);
     this.space.flush();
@@ -220,7 +229,9 @@ export abstract class LogAccess {
     });
   }
 
-  /** See protocol.md#reconfigure. Of many operations that run out of patience at once, one does it. */
+  /**
+   * Repairs the log (protocol.md#reconfigure), unless another operation of this thread is already doing so.
+   */
   *repair(): Procedure<void> {
     if (this.#repair === undefined || this.#repairing) return;
     this.#repairing = true;
@@ -235,9 +246,9 @@ export abstract class LogAccess {
     return ++this.sequence;
   }
 
-  /** Asks a unit's actor to reclaim what is trimmed; it sends no reply. */
+  /** Asks a unit's actor to reclaim trimmed memory. The actor sends no reply. */
   nudge(to: ActorId): void {
-    assert(isUnitActor(to), 'units leave garbage');
+    assert(isUnitActor(to), 'only storage units have memory to reclaim');
     this.needsActors();
     const request = { to, type: MessageType.UNIT_RECLAIM, epoch: this.map.epoch };
     const message = fillRequest(this.outgoing, request);

@@ -1,42 +1,56 @@
-/** Log entries as an application sees them. */
+/** The public types of log entries. */
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 
-/** Index in the log, from 0; below 2^53. */
+/** The index of an entry in the log: an integer from 0 to 2^53 - 1. */
 export type Position = number;
-/** An integer in [0, 2^31). */
+/** The id of a stream: an integer from 0 to 2^31 - 1, chosen by the application. */
 export type StreamId = number;
 
-/** Who appended an entry: the thread's incarnation, and the number of the append there. */
+/** Identifies the append that wrote an entry. */
 export interface WriterId {
+  /** The incarnation of the writing thread: a number that no other thread of this log has had. */
   readonly thread: number;
+  /** The number of the append within that thread. Later appends have higher numbers. */
   readonly sequence: number;
 }
 
+/** A position that holds an appended entry. */
 export interface DataEntry {
+  /** Identifies a data entry. */
   readonly kind: 'data';
+  /** The position of the entry in the log. */
   readonly position: Position;
+  /** A private copy of the bytes that were appended. */
   readonly payload: Uint8Array;
-  /** In the order they were given to append. */
+  /** The streams that the entry belongs to, in the order in which they were passed to `append`. */
   readonly streams: readonly StreamId[];
+  /** The append that wrote the entry. */
   readonly writer: WriterId;
-  /** @internal The log's own entry; shown() makes junk of it. */
+  /** @internal Marks an entry that the log wrote for its own use. shown() presents it as junk. */
   readonly system?: true;
 }
 
+/** A position without data: a hole that was filled, or an entry that the log uses internally. */
 export interface JunkEntry {
+  /** Identifies junk. */
   readonly kind: 'junk';
+  /** The position that was read. */
   readonly position: Position;
 }
 
+/** A position whose contents have been removed by a trim. */
 export interface TrimmedEntry {
+  /** Identifies a trimmed position. */
   readonly kind: 'trimmed';
+  /** The position that was read. */
   readonly position: Position;
 }
 
+/** The contents of a position, as returned by {@link SharedLog.read}. Check `kind` to narrow the type. */
 export type LogEntry = DataEntry | JunkEntry | TrimmedEntry;
 
-/** Copies the entry that `reader` has located; valid only if the reader confirms it afterwards. */
+/** Copies the entry that `reader` has located. The copy is valid only if reader.confirm() then succeeds. */
 export function copyEntry(reader: EntryReader, position: Position): DataEntry {
   const writer = { thread: reader.writerThread, sequence: reader.writerSequence };
   const payload = reader.copyPayload();
@@ -44,7 +58,7 @@ export function copyEntry(reader: EntryReader, position: Position): DataEntry {
   return reader.kind === EntryKind.SYSTEM ? { ...entry, system: true } : entry;
 }
 
-/** `entry` as an application sees it: the log's own entries look like junk. */
+/** Returns `entry` as an application sees it: the log's internal entries appear as junk. */
 export function shown(entry: LogEntry): LogEntry {
   if (entry.kind !== 'data' || entry.system === undefined) return entry;
   return { kind: 'junk', position: entry.position };

@@ -1,19 +1,19 @@
-/** Counts the bytes that a thread appends, and tells how much space the log uses and has left. */
+/** Counts the bytes that a thread appends, and reports how much space the log uses and has left. */
 import { type LogMemory, nominalBytes } from '../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../actors/projection.ts';
 import { ENTRY_HEADER_BYTES } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 
-/** Appends pause while this many bytes wait for the disk, until it has written half of them. */
+/** Appends pause when more than this many bytes wait for the disk, and resume when half of that is left. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
-/** A thread adds its count to the shared total this many times for each step of LogUsage. */
+/** How often a thread adds its count to the shared total per step of LogUsage. */
 const FLUSHES_PER_STEP = 8;
-/** Half of the alignment: the average padding of an entry. */
+/** The average padding of an entry, which is half of the alignment. */
 const PADDING_BYTES = 4;
-/** What an entry without streams takes beside its payload. */
+/** The overhead in bytes of an entry without streams. */
 export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PADDING_BYTES;
-/** Above this share of a unit, free space is counted in chunks: their unused ends begin to matter. */
+/** Above this fraction of a unit, free space is counted in whole chunks, whose unused ends then matter. */
 const COUNTED_SHARE = 1 / 4;
 /** The reserve for deletions is at most half a segment of the store's file. */
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
@@ -23,25 +23,25 @@ interface SpaceClient {
   readonly map: ProjectionMap;
 }
 
-/** The numbers in a message about a limit. `used` and `free` add up to `max`, unless `used` exceeds it. */
+/** Formats the sizes for an error about a limit. `used` and `free` add up to `max`, unless it is exceeded. */
 export function describeSizes(needed: number, used: number, max: number): string {
   const [whole, most] = [Math.floor(used), Math.max(0, Math.floor(max))];
   return `needed=${Math.ceil(needed)}, free=${Math.max(0, most - whole)}, used=${whole}, max=${most}`;
 }
 
-/** All sizes are sums over the chains, and count one replica. */
+/** One thread's space accounting. All sizes are summed over the chains, and count one replica per chain. */
 export class LogSpace {
-  /** The bytes of this thread's appends that have begun and not ended. */
+  /** The bytes of this thread's appends that are in progress. */
   inFlight = 0;
   readonly #client: SpaceClient;
   readonly streamBytes: number;
   readonly flushBytes: number;
   /**
    * The part of free() that only deletions and checkpoints may use. The journal allocates it in the store's
-   * file in advance, so other files cannot take it. 0 for a log in memory.
+   * file in advance, so that other files cannot use it up. It is 0 for a log in memory.
    */
   readonly reserveBytes: number;
-  /** Appended by this thread, and not yet in the shared total. */
+  /** The bytes that this thread has appended but not yet added to the shared total. */
   pending = 0;
 
   constructor(client: SpaceClient) {
@@ -53,12 +53,12 @@ export class LogSpace {
     this.reserveBytes = sizes.hasWindow ? reserve : 0;
   }
 
-  /** About the bytes that an entry takes, in memory and on disk. */
+  /** Returns the approximate size of an entry, in memory and on disk. */
   footprint(payloadBytes: number, streams: number): number {
     return ENTRY_BYTES + streams * this.streamBytes + payloadBytes;
   }
 
-  /** Counts an entry that this thread has put into the log. */
+  /** Counts an entry that this thread has appended. */
   add(payloadBytes: number, streams: number): void {
     this.pending += this.footprint(payloadBytes, streams);
     if (this.pending >= this.flushBytes) this.flush();
@@ -79,30 +79,30 @@ export class LogSpace {
     return this.#client.map.active.extents.length;
   }
 
-  /** What `logBytes` allows; Infinity for a store without a limit. A log in memory always has one. */
+  /** The bytes that `logBytes` allows, or Infinity for an unlimited store. A log in memory has a limit. */
   get limit(): number {
     const { sizes, usage } = this.#client.memory;
     return Math.min(usage.limit(), sizes.hasWindow ? Infinity : UNIT_BYTES_MAX) * this.chains;
   }
 
-  /** The most that the log can hold: its limit, or less if the memory or the disk has less. */
+  /** Returns the most that the log can hold: its limit, or less if memory or disk space is smaller. */
   capacity(): number {
     const { memory } = this.#client;
     if (memory.sizes.hasWindow) return Math.min(this.limit, this.used() + this.free());
     const { count, chunkBytes } = memory.unit(0).chunks;
-    // A unit of the largest size counts in full, although its slots take a part of it.
+    // Include the unit's slot table, so that a unit of the maximum size reports its nominal size.
     return Math.min(
       this.limit,
       (count * chunkBytes + memory.unit(0).chunks.chunkOffset(1)) * this.chains,
     );
   }
 
-  /** Whether the disk allows less than the limit. */
+  /** Returns whether the free disk space is a tighter bound than the limit. */
   isBoundByDisk(): boolean {
     return this.#client.memory.sizes.hasWindow === true && this.used() + this.free() < this.limit;
   }
 
-  /** For messages. */
+  /** Describes the limit for an error message. */
   describeLimit(): string {
     const logBytes = this.#client.memory.usage.limit();
     const each = Number.isFinite(logBytes)
@@ -117,18 +117,18 @@ export class LogSpace {
     return sizes.hasWindow ? 'open with logBytes: Infinity' : 'use a directory without logBytes';
   }
 
-  /** How many positions the log can hold at once. */
+  /** The number of positions that the log can hold at once. */
   get positionsMax(): number {
     const { memory } = this.#client;
     return memory.sizes.hasWindow ? Infinity : memory.unit(0).slots.count * this.chains;
   }
 
-  /** The bytes from `position` on; by default, of all that is not trimmed. */
+  /** Returns the bytes from `position` to the tail. By default it counts everything that is not trimmed. */
   used(position = this.#client.memory.sequencer.trimMark()): number {
     return this.#client.memory.usage.bytesSince(position) + this.pending;
   }
 
-  /** What the memory or the disk can still take, whatever the limit. */
+  /** Returns the free space in memory or on disk, regardless of the limit. */
   free(): number {
     const { memory, map } = this.#client;
     if (memory.sizes.hasWindow) return Math.max(0, memory.usage.diskFree() - this.#backlog());
@@ -139,13 +139,13 @@ export class LogSpace {
     return fewest * chunkBytes * this.chains;
   }
 
-  /** Whether storage units have yet to free the memory of trimmed positions. */
+  /** Returns whether any storage unit has yet to free the memory of trimmed positions. */
   isReclaiming(): boolean {
     const { memory, map } = this.#client;
     return map.units().some((unit) => memory.unit(unit).slots.owesReclaim);
   }
 
-  /** The bytes that the disk does not have yet. */
+  /** Returns the bytes that are not yet durable. */
   #backlog(): number {
     const { sequencer, usage, capabilities } = this.#client.memory;
     return capabilities.hasDurableMark ? usage.bytesSince(sequencer.durableMark()) : 0;

@@ -1,11 +1,11 @@
 /**
- * One look at a position: what the last replica of its chain holds. A value that is missing there is not
- * complete, and no reader may return it before it has been copied down.
+ * Reads a position from the last replica of its chain, without waiting and without locks. An entry that is
+ * missing there is incomplete, and no reader may return it until it has been copied down the chain.
  *
  *   at(position) ──▶ 'entry' ──▶ copy what `reader` has located ──▶ isValid()? ──▶ use the copy
  *
- * The projection may be replaced during the look. So nothing that was found counts, least of all that a
- * position is lost, until the projection has proved to be the latest one still.
+ * The projection may be replaced during the read. A result, above all that a position is lost, is therefore
+ * valid only if the projection is still the latest afterwards.
  */
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -14,27 +14,27 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 
-/** 'undecided': not written, or not trimmed on every replica. readPosition() brings that to an end. */
+/** 'undecided' means unwritten, or trimmed on only some replicas. readPosition() decides such a position. */
 export type Found = 'entry' | 'junk' | 'trimmed' | 'undecided';
 
 export class Look {
   readonly #client: LogAccess;
-  /** Has located the entry that was found. */
+  /** The reader that has located the entry, after at() has returned 'entry'. */
   reader!: EntryReader;
-  /** Of that entry, in its storage unit or in the file. */
+  /** The address of that entry, in its storage unit or in the file. */
   address = 0;
 
   constructor(client: LogAccess) {
     this.#client = client;
   }
 
-  /** Throws ERR_CORRUPT when every replica of `position` is lost. */
+  /** Returns what `position` holds. Throws ERR_CORRUPT if every replica of the position is lost. */
   at(position: Position): Found {
     const client = this.#client;
     for (;;) {
       const { map } = client;
       const found = this.#under(position);
-      // AFTER the look: only now is it known that the unit was the last of the chain, and not wiped.
+      // Check the projection AFTER the read, to know that the unit was last in its chain and not wiped.
       if (found === 'entry' || (client.map === map && client.isCurrent)) {
         if (found !== 'lost') return found;
         throw lostError(client, position);
@@ -43,7 +43,10 @@ export class Look {
     }
   }
 
-  /** As at(), with what `copy` has taken of an entry that proved valid afterwards. undefined: it was not. */
+  /**
+   * Like at(), but returns the result of `copy` for an entry. Retries until the copy is confirmed as valid.
+   * `copy` returns undefined if it detects an inconsistent entry itself.
+   */
   read<T>(position: Position, copy: (reader: EntryReader, position: Position) => T | undefined) {
     for (;;) {
       const found = this.at(position);
@@ -54,7 +57,9 @@ export class Look {
     }
   }
 
-  /** AFTER what was found has been read, and confirmed by `reader`. False: look again. */
+  /**
+   * Call AFTER copying an entry and confirming it with `reader`. If it returns false, read the entry again.
+   */
   isValid(): boolean {
     if (this.#client.isCurrent) return true;
     this.#client.refreshProjection();
@@ -64,17 +69,18 @@ export class Look {
   #under(position: Position): Found | 'lost' {
     const client = this.#client;
     const { memory } = client;
-    // A prefix trim takes place in one step for every chain, whatever its units know of it yet.
+    // The trim mark makes a prefix trim atomic for all chains, even if some units have not been trimmed
+    // yet.
     if (position < memory.sequencer.trimMark()) return 'trimmed';
     if (client.isEvicted(position)) return this.#inFile(position);
     const found = this.#inUnits(position);
-    // AFTER the units: the window mark is raised before they drop a position.
+    // Check for eviction again AFTER the units: the window mark is raised before they drop a position.
     return found !== 'entry' && client.isEvicted(position) ? this.#inFile(position) : found;
   }
 
   #inFile(position: Position): Found {
     const { file } = this.#client.memory;
-    assert(file !== undefined, 'a log with a window has a file');
+    assert(file !== undefined, 'a log with a window must have a file');
     const found = file.at(position);
     this.reader = file.reader;
     this.address = position;
@@ -85,7 +91,7 @@ export class Look {
     const client = this.#client;
     const { map, memory } = client;
     const { chain } = map.extentOf(position);
-    // At or above the tail nothing can be lost yet.
+    // A position at or above the tail cannot be lost, because nothing has been written there.
     if (chain.length === 0) return position < client.tail() ? 'lost' : 'undecided';
     const unit = chain[chain.length - 1];
     this.address = map.addressOf(position);
@@ -93,7 +99,7 @@ export class Look {
     const outcome = memory.locate(unit, this.address, position);
     if (outcome === SlotOutcome.WRITTEN) return 'entry';
     if (outcome === SlotOutcome.JUNK) return 'junk';
-    // It is trimmed for good only if no replica holds a value, or may yet.
+    // The position counts as trimmed only if no replica holds an entry or could still accept one.
     const isGone = (replica: number): boolean => {
       const there = memory.unit(replica).slots.look(this.address);
       return there === SlotOutcome.TRIMMED || there === SlotOutcome.JUNK;
@@ -102,7 +108,7 @@ export class Look {
   }
 }
 
-/** Every replica of `position` is gone: nothing can be said about it, and nothing is made up. */
+/** The error for a position whose replicas are all gone. It is never reported as junk or as trimmed. */
 export function lostError({ map }: LogAccess, position: Position): TangoError {
   const { from, to = 'the tail' } = map.rangeOf(position);
   const lost = `position=${position}, lost among positions [${from}, ${to})`;

@@ -1,4 +1,8 @@
-/** A user's thread: hosts its log client. Runs, and keeps the thread alive, only during operations. */
+/**
+ * Hosts the log client in an application thread, on either kind of link. It delivers the client's messages
+ * and timers, from the event loop for async calls and from a blocking loop for `Sync` calls. It runs, and
+ * keeps the thread alive, only while operations are in progress.
+ */
 
 import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
@@ -32,33 +36,35 @@ const WORK_MS = 2;
 const FOR_EVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
 const REST_AFTER_MS = 100;
-/** How often a blocked thread checks whether the owner is still there. */
+/** A blocked thread checks whether the owner has exited once per this many loop iterations. */
 const TURNS_PER_POLL = 32;
 
 export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
   readonly thread: ThreadIndex;
   readonly repair: NonNullable<LogClientOptions['repair']>;
-  /** What callers are told is on the disk. */
+  /** Whether results wait, by default, until they are durable. */
   readonly waitsForDisk?: boolean | undefined;
-  /** undefined: the journal takes all of its steps itself. */
+  /** Lets this thread write the store's file. If it is undefined, only the journal writes the file. */
   readonly ownStep?: ((client: LogClient) => OwnStep) | undefined;
 }
 
 export class MailboxLink {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
-  /** What callers wait with unless they ask otherwise; undefined: they do not wait for a disk. */
+  /** Delays results for calls with the default durability. Undefined if they do not wait for the disk. */
   readonly kept: KeptResults | undefined;
-  /** undefined: the log has no disk. */
+  /** Delays results until they are durable. Undefined if the log is not on disk. */
   readonly #disk: KeptResults | undefined;
   readonly #ownStep: OwnStep | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
   readonly #duty: Duty;
-  /** Referenced while operations are under way: a pending waitAsync keeps no thread alive. */
+  /**
+   * Referenced while operations are in progress: a pending Atomics.waitAsync does not keep a thread alive.
+   */
   readonly #keepAlive = setInterval(() => {}, FOR_EVER_MS).unref();
-  /** The index may have another tenant: nothing more is done on its behalf. */
+  /** Set by leave(). The thread's index may then belong to another thread, and must not be used. */
   #left = false;
   #restTimer: Timer | undefined;
   #turnScheduled = false;
@@ -82,7 +88,7 @@ export class MailboxLink {
     });
     this.#host.add(clientActor(thread), this.client);
     const kickNow = (): void => {
-      // The journal can serve the request while this thread goes on.
+      // Send the request now, so that the journal serves it while this thread continues.
       this.#host.flush();
       this.kick();
     };
@@ -104,7 +110,7 @@ export class MailboxLink {
       wanted: () => this.#isBusy(),
       untilTimer: () => this.#host.untilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
-      // A cluster answers after milliseconds.
+      // Replies from etcd take milliseconds, so spinning for them would be wasteful.
       isForIo: !memory.capabilities.appendsLocally,
       resting: (isAsleep) => {
         if (isAsleep) this.client.counters.sleeps++;
@@ -112,25 +118,27 @@ export class MailboxLink {
     };
   }
 
-  /** Called after each rest: from then on restLater() has to be called again. */
+  /** Called each time the idle timer fires. The timer runs again only after another restLater(). */
   rested = (): void => {};
 
-  /** Checks whether the owner has ended, and calls leave() if so. A blocked thread gets no event for that. */
+  /**
+   * Checks whether the owner has exited, and leaves the log if so. A blocked thread gets no event for that.
+   */
   pollOwner = (): void => {};
 
-  /** Keeps the thread alive while `what` is pending. Only BEFORE the first operation. */
+  /** Keeps the thread alive while `what` is pending. Use it only BEFORE the first operation. */
   async holding(what: Promise<void>): Promise<void> {
     this.#keepAlive.ref();
     await what;
     this.#keepAlive.unref();
   }
 
-  /** Call after an operation has begun: its messages leave and its replies are taken. */
+  /** Call after starting an operation. Sends its messages, and makes sure that its replies are processed. */
   kick(): void {
-    // The gateway may begin while this thread goes on.
+    // Send now, so that the gateway starts while this thread continues.
     if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
     if (this.client.busy === 0) {
-      // It has ended already, and may have left a message for a storage unit.
+      // The operation has already completed, but may have queued a message for a storage unit.
       if (!this.#left) this.#host.flush();
       this.restLater();
     } else if (!this.#idle.running) {
@@ -141,19 +149,19 @@ export class MailboxLink {
       setImmediate(() => {
         this.#turnScheduled = false;
         this.#turn();
-        // Ends the sleep: it was measured before this operation had timers of its own.
+        // Wake the idle loop: its timeout was computed before this operation set its timers.
         if (!this.#left) this.client.memory.threads.ring(this.thread);
       });
     }
   }
 
-  /** See turns.ts. */
+  /** Like inTurns() in turns.ts, and also starts the idle timer. */
   inTurns<T>(result: Promise<T>): Promise<T> {
     this.restLater();
     return isTurnOver() ? inNextTurn(result) : result;
   }
 
-  /** Calls `task` at the end of this turn of the event loop, or in the next one if it is over. */
+  /** Calls `task` at the end of this event-loop tick, or in the next tick if the time slice is used up. */
   atTurnEnd(task: () => void): void {
     if (isTurnOver()) setImmediate(task);
     else queueMicrotask(task);
@@ -165,7 +173,7 @@ export class MailboxLink {
     return result;
   }
 
-  /** As run(); blocks. */
+  /** Runs a procedure, and blocks until it has completed. */
   runSync<T>(procedure: Procedure<T>): T {
     const outcome = new Settled<T>();
     this.called();
@@ -174,20 +182,20 @@ export class MailboxLink {
     return outcome.take();
   }
 
-  /** Does what is due now, for a short while; blocks. */
+  /** Synchronously processes the messages and timers that are due, for at most WORK_MS. */
   work(): void {
     this.#host.flush();
     const end = performance.now() + WORK_MS;
     while (this.#turn() && performance.now() < end);
   }
 
-  /** Blocks until `done()`. Throws ERR_CLOSED if the log ends without that. */
+  /** Blocks until `done()` returns true. Throws ERR_CLOSED if the thread leaves the log before that. */
   drive(done: () => boolean): void {
     this.client.flight.ground();
-    // Even on the direct link: a step may have left a message for a storage unit.
+    // This is needed even on the direct link: a step may have queued a message for a storage unit.
     this.#host.flush();
     if (done()) return;
-    // One blocking call may begin within another.
+    // Blocking calls can be nested.
     const wasBlocked = this.client.isBlocked;
     this.client.isBlocked = true;
     try {
@@ -199,13 +207,13 @@ export class MailboxLink {
     this.restLater();
   }
 
-  /** Called in every turn of a blocked thread. */
+  /** Called in every iteration of the blocking loop. */
   #hasLeft(): boolean {
     if (++this.#blockedTurns % TURNS_PER_POLL === 0) this.pollOwner();
     return this.#left;
   }
 
-  /** As `kept`, for a caller that may have asked for a durability of its own. */
+  /** Like `kept`, for a call that may specify its own durability. Records any use of 'later' for close(). */
   keptFor(durability: Durability | undefined): KeptResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.kept : this.#disk;
     this.acknowledgesEarly = this.#disk !== undefined;
@@ -213,36 +221,36 @@ export class MailboxLink {
     return undefined;
   }
 
-  /** What a blocking call has ended with: its value, or throws its error. With `kept`, awaitKept() first. */
+  /** Returns the value of a blocking call, or throws its error. With `kept`, first waits for durability. */
   takeKept<T>(outcome: Settled<T>, kept: KeptResults | undefined): T {
     this.called();
     if (kept !== undefined && !isRefusedByDisk(outcome.error)) this.awaitKept();
     return outcome.take();
   }
 
-  /** Blocks until the disk has all that this thread's callers are told. ERR_DISK_FAILED, ERR_ACTOR_EXITED. */
+  /** Blocks until the log is durable up to its current tail. Throws ERR_DISK_FAILED or ERR_ACTOR_EXITED. */
   readonly awaitKept = (): void => {
     if (this.#disk === undefined || this.#disk.tryKeep()) return;
     const ended = new Settled<void>();
     this.#disk.after(ended).done();
     this.#disk.ask();
     this.drive(() => ended.isSettled() || this.#keepsJournalAway());
-    if (!ended.isSettled()) throw journalAwayError('what was changed may be lost');
+    if (!ended.isSettled()) throw journalAwayError('the latest changes may be lost');
     ended.take();
   };
 
-  /** For each blocking call. */
+  /** Call for each blocking call. Starts the idle timer unless it is already running. */
   called(): void {
     if (this.#restTimer === undefined) this.restLater();
   }
 
-  /** The owner's event loop starts threads, and it waits for one that has ended. */
+  /** Returns whether this thread is the owner and is blocked, so that it cannot replace a dead journal. */
   readonly #keepsJournalAway = (): boolean => {
     const { isBlocked, memory } = this.client;
     return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);
   };
 
-  /** Settles once no operation is under way and `isDone()`, or after `timeoutMs`. */
+  /** Resolves once no operation is in progress and `isDone()` returns true, or after `timeoutMs`. */
   async drained(timeoutMs: number, isDone: () => boolean = () => true): Promise<void> {
     const end = performance.now() + timeoutMs;
     const isBusy = () => this.client.busy > 0 || this.#disk?.isWaitedFor || !isDone();
@@ -251,7 +259,7 @@ export class MailboxLink {
     }
   }
 
-  /** Ends what is under way with ERR_ACTOR_EXITED. BEFORE the thread's index is given back. */
+  /** Fails all pending operations with ERR_ACTOR_EXITED. Call it BEFORE releasing the thread's index. */
   leave(): void {
     if (this.#left) return;
     this.#ownStep?.close();
@@ -274,7 +282,7 @@ export class MailboxLink {
     return hasWorked;
   }
 
-  /** A thread that is idle for a while holds no chunk that another may need. */
+  /** Starts the idle timer. When it fires, an idle thread releases its chunks for other threads to use. */
   restLater(): void {
     if (this.#left || this.#restTimer !== undefined) return;
     this.#restTimer = setTimeout(() => {
@@ -285,7 +293,7 @@ export class MailboxLink {
     }, REST_AFTER_MS).unref();
   }
 
-  /** If not, the thread may end. */
+  /** Returns whether operations are in progress. If there are none, it allows the thread to exit. */
   #isBusy(): boolean {
     if (this.client.busy > 0 && !this.#left) return true;
     if (!this.#left) this.#host.flush();

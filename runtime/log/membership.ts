@@ -1,4 +1,4 @@
-/** Which thread serves what, and which threads live, from the tables in shared memory. */
+/** Reads from shared memory which thread hosts an actor, and which threads are alive. */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { directoryOf, journalThread, outsideThread } from '../../actors/placement.ts';
 import { NO_THREAD } from '../../shared-memory/thread-table.ts';
@@ -16,7 +16,7 @@ export function membershipOf({ homes, threads }: LogMemory): Membership {
   };
 }
 
-/** Whether any actor thread lives: only those can take in actors. */
+/** Returns whether any thread that can host the sequencer or a storage unit is alive. */
 export function hasThreads({ sizes, threads }: LogMemory): boolean {
   for (let thread = 0; thread < sizes.actorThreads; thread++) {
     if (thread !== outsideThread(sizes) && threads.state(thread) === ThreadState.ALIVE) return true;
@@ -24,7 +24,7 @@ export function hasThreads({ sizes, threads }: LogMemory): boolean {
   return false;
 }
 
-/** Whether the journal's thread has died, and the owner has not replaced it yet. */
+/** Returns whether the journal's thread has died, and the owner has not replaced it yet. */
 export function isJournalMissing({ sizes, threads }: LogMemory): boolean {
   const thread = journalThread(sizes);
   return thread !== NO_THREAD && threads.state(thread) !== ThreadState.ALIVE;

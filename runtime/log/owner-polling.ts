@@ -1,8 +1,8 @@
-/** How an attached thread learns that the owner has ended while its own event loop is blocked. */
+/** Lets an attached thread detect that the owner has exited while its own event loop is blocked. */
 import type { MailboxLink } from './mailbox-link.ts';
 import type { OpenGate } from './open-gate.ts';
 
-/** `leave` ends all operations of this thread. It may be called more than once. */
+/** @param leave Fails all operations of this thread. It may be called more than once. */
 export function pollOwnerWhileBlocked(
   link: MailboxLink,
   gate: OpenGate,
@@ -12,7 +12,7 @@ export function pollOwnerWhileBlocked(
   link.pollOwner = () => {
     if (isOwnerGone()) leave();
   };
-  // A thread cannot leave in the middle of an append, so this only refuses its next calls.
+  // A thread cannot leave in the middle of an append, so this only rejects its later calls.
   link.client.onTimedAppend = () => {
     if (isOwnerGone()) gate.ownerEnded();
   };

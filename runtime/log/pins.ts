@@ -1,7 +1,7 @@
 /**
- * The positions that the open feeds and snapshots of one thread need. The thread publishes the lowest one
- * (view-table.ts), and automatic trims keep the log from there on. Only a log with an explicit `historyBytes`
- * has pins: otherwise a forgotten feed would make the log of an existing program grow without bound.
+ * Pins mark the positions that a thread's open feeds and snapshots still need. The thread publishes its
+ * lowest pin (view-table.ts), and automatic trims stop there. Only a log with an explicit `historyBytes`
+ * has pins: otherwise a forgotten feed would make the log grow without bound.
  */
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../shared-memory/view-table.ts';
@@ -10,9 +10,9 @@ import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 
 export interface Pin {
-  /** The owner no longer needs anything below `position`. Ignored if the pin is there already, or beyond. */
+  /** Moves the pin forward to `position`. Does nothing if the pin is already there, or beyond. */
   advance(position: Position): void;
-  /** May be called more than once. */
+  /** Removes the pin. It is safe to call more than once. */
   release(): void;
 }
 
@@ -44,12 +44,12 @@ export function pinLog(
   return new OpenPin(pins, owner, position, signal);
 }
 
-/** Must not refer to its owner, which could then never be collected. */
+/** A pin must not refer to its owner, or the owner could never be garbage-collected. */
 class OpenPin implements Pin {
   static readonly #abandoned = new FinalizationRegistry<Pin>((pin) => pin.release());
   readonly #pins: ThreadPins;
   readonly #stopListening: () => void;
-  /** Infinity once the pin is released. */
+  /** The pinned position, or Infinity once the pin is released. */
   #position: Position;
 
   constructor(
@@ -86,7 +86,7 @@ class ThreadPins {
   readonly #thread: ThreadIndex;
   /** The number of pins at each position. Feeds that keep up with the log share a few positions. */
   readonly #counts = new Map<Position, number>();
-  /** undefined once the thread has left. */
+  /** The table in which the lowest pin is published, or undefined once the thread has left. */
   #table: ViewTable | undefined;
   #lowest: Position = Infinity;
 

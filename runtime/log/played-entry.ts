@@ -1,17 +1,25 @@
-/** What playback passes to its handler: one object, refilled for every entry. */
+/** The entry that `cursor.playSync()` passes to its handler. */
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { PayloadCopy } from '../../shared-memory/payload-copy.ts';
 import type { Position, WriterId } from './log-entry.ts';
 
-/** Valid until the handler returns, then overwritten. */
+/**
+ * An entry passed to the handler of {@link StreamCursor.playSync}. The same object is reused for every
+ * entry, so it is valid only until the handler returns.
+ */
 export interface PlayedEntry {
+  /** The position of the entry in the log. */
   readonly position: Position;
-  /** A private copy: no other thread can change it under the handler. Copy it to keep it. */
+  /**
+   * The bytes of the entry. No other thread can change them, but the next entry overwrites them. Copy them
+   * to use them after the handler returns.
+   */
   readonly payload: Uint8Array;
+  /** The append that wrote the entry. */
   readonly writer: WriterId;
 }
 
-/** For Look.read(): fills the same entry at each call. */
+/** Returns a copy function for Look.read() that refills the same PlayedEntry on every call. */
 export function entryPlayer(entryBytesMax: number) {
   const copy = new PayloadCopy(entryBytesMax);
   const played = { position: 0, writer: { thread: 0, sequence: 0 }, payload: copy.payload };

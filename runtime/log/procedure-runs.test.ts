@@ -15,7 +15,7 @@ function entered(window: Window, size: number, begin: (self: Operation) => void)
   return operation;
 }
 
-windows('begins operations in order, as far as they fit, and none that has failed', () => {
+windows('starts operations in order while they fit, and never starts one that has failed', () => {
   const window = new Window(4);
   const begun: number[] = [];
   const enter = (size: number) => entered(window, size, () => begun.push(size));
@@ -25,20 +25,23 @@ windows('begins operations in order, as far as they fit, and none that has faile
   assert.equal(begun, [3, 2, 1]);
   window.fail(new Error('closed'));
   enter(2);
-  assert.equal(begun, [3, 2, 1], 'one that never began leaves no room');
+  assert.equal(begun, [3, 2, 1], 'a failed queued operation frees no capacity');
 });
 
-windows('needs no stack for a long line of operations that end as they begin', () => {
-  const window = new Window(1);
-  const first = entered(window, 1, () => {});
-  let ended = 0;
-  const end = (self: Operation): void => {
-    ended++;
-    window.leave(self);
-  };
-  for (let i = 0; i < 50_000; i++) entered(window, 1, end);
-  window.leave(first);
-  assert.is(ended, 50_000);
-});
+windows(
+  'does not overflow the stack on a long queue of operations that complete synchronously',
+  () => {
+    const window = new Window(1);
+    const first = entered(window, 1, () => {});
+    let ended = 0;
+    const end = (self: Operation): void => {
+      ended++;
+      window.leave(self);
+    };
+    for (let i = 0; i < 50_000; i++) entered(window, 1, end);
+    window.leave(first);
+    assert.is(ended, 50_000);
+  },
+);
 
 windows.run();

@@ -1,15 +1,15 @@
-/** Operations under way: each runs as far as it can by itself, then waits until its client resumes it. */
+/** Runs operations and limits how many are in progress. Each runs until it has to wait for its client. */
 import type { Message } from '../../actors/message.ts';
 import { AFTER_PAUSE, type Answer, answerOf, type Effect, type Procedure } from './procedure.ts';
 import { Line } from './queue.ts';
 import type { RequestHandler } from './request-table.ts';
 import type { Completion } from './settled.ts';
 
-/** How many procedures may be under way at once, with one request each. Others are queued. */
+/** The most procedures that may be in progress at once, with one request each. Further ones are queued. */
 export const PROCEDURES_MAX = 1024;
 
 export interface Operation {
-  /** How much of its window it takes, while `inWindow`. */
+  /** The part of its window's capacity that the operation uses while `inWindow` is true. */
   readonly size: number;
   inWindow: boolean;
   begin(): void;
@@ -17,12 +17,12 @@ export interface Operation {
 }
 
 export interface Performer {
-  /** The answer, if this thread can give it by itself now. Otherwise `run` is resumed with it later. */
+  /** Performs an effect. Returns the answer if it is available at once, and otherwise resumes `run` later. */
   perform(effect: Effect, run: Run): Answer | undefined;
   ended(run: Run): void;
 }
 
-/** Bounds what a client has in mailboxes: operations that do not fit wait here, in order. */
+/** A flow-control window that bounds a client's use of mailboxes. Operations that do not fit are queued. */
 export class Window {
   readonly #waiting = new Line<Operation>();
   #room: number;
@@ -32,17 +32,18 @@ export class Window {
     this.#room = room;
   }
 
-  /** Begins the operation now or once there is room. */
+  /** Starts the operation now, or queues it until there is capacity. */
   enter(operation: Operation): void {
     if (operation.size > this.#room || this.#waiting.length > 0) this.#waiting.add(operation);
     else this.#begin(operation);
   }
 
-  /** The operation has ended. */
+  /** Releases the capacity of a completed operation, and starts the queued operations that now fit. */
   leave(operation: Operation): void {
     if (operation.inWindow) this.#room += operation.size;
     operation.inWindow = false;
-    // One that ends within its begin() leaves the next to the loop that has begun it: there may be thousands.
+    // If an operation completes inside its begin(), the outer loop starts the next. Recursion could
+    // overflow.
     if (this.#waiting.length === 0 || operation === this.#admitted) return;
     const outer = this.#admitted;
     try {
@@ -56,7 +57,7 @@ export class Window {
     }
   }
 
-  /** Those that wait never begin. */
+  /** Fails all queued operations without starting them. */
   fail(error: unknown): void {
     for (const operation of this.#waiting.takeAll()) operation.failed(error);
   }
@@ -68,7 +69,7 @@ export class Window {
   }
 }
 
-/** A procedure under way. */
+/** A procedure in progress. */
 export class Run<T = unknown> implements RequestHandler, Operation {
   readonly size = 1;
   inWindow = false;
@@ -90,7 +91,7 @@ export class Run<T = unknown> implements RequestHandler, Operation {
     this.resume(answerOf(message));
   }
 
-  /** Goes on as far as it can without other threads. */
+  /** Runs the procedure until it completes, or has to wait for a reply or a timer. */
   resume(answer: Answer): void {
     let step: IteratorResult<Effect, T>;
     try {
@@ -107,7 +108,7 @@ export class Run<T = unknown> implements RequestHandler, Operation {
     this.#completion.done(step.value);
   }
 
-  /** Ends it where it stands; what it holds is settled by its own `finally`. */
+  /** Stops the procedure at its current step. Its `finally` blocks release what it holds. */
   failed(error: unknown): void {
     this.#procedure.return(undefined as T);
     this.#client.ended(this);

@@ -1,18 +1,18 @@
 /**
- * Resumable procedures: each protocol of the client is written once, as a generator that yields
- * requests and is resumed with the answers. Mailboxes and the simulator drive the same generator.
+ * Resumable procedures. Each client protocol is written once, as a generator that yields requests and is
+ * resumed with the answers. Async calls, blocking calls and the simulator all drive the same generator.
  */
 import type { ActorId, Message, MessageType } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 
-/** Answers that no actor gives: the request's fate is unknown. */
+/** The outcome of a request that timed out. The request may or may not have been served. */
 export const NO_ANSWER = 64;
-/** The actor's thread has exited; the request may or may not have been served. */
+/** The outcome if the actor's thread has exited. The request may or may not have been served. */
 export const ACTOR_EXITED = 65;
 
-/** A request to an actor, or to the step that it would take. */
+/** A request to an actor. On the direct link, the client performs the actor's step itself. */
 export interface Call {
-  /** The caller takes the step on shared memory, whatever its link and whichever threads live. */
+  /** Makes the client perform the step on shared memory on either link, even if no actor thread is alive. */
   readonly oneSided?: true;
   readonly to: ActorId;
   readonly type: MessageType;
@@ -22,10 +22,10 @@ export interface Call {
   readonly extra?: readonly number[] | Int32Array;
 }
 
-/** Its outcome: a SlotOutcome, TOO_MANY_STREAMS, NO_ANSWER or ACTOR_EXITED. */
+/** The reply to a request. `outcome` is a SlotOutcome, or a code such as NO_ANSWER or ACTOR_EXITED. */
 export type Answer = Readonly<Pick<Message, 'outcome' | 'position' | 'value' | 'extra'>>;
 
-/** A request, or a pause: the procedure goes on after at least that long. */
+/** What a procedure yields: a request, or a pause of at least `pauseMs`. */
 export type Effect = Call | { readonly pauseMs: number };
 export type Procedure<T> = Generator<Effect, T, Answer>;
 
@@ -37,7 +37,7 @@ export function answerOf(message: Message): Answer {
   return { outcome, position, value, extra: extraCount === 0 ? EMPTY : extra.slice(0, extraCount) };
 }
 
-/** Makes `message` the request, but for its sender. */
+/** Copies `request` into `message`, and returns `message`. The sender's fields are left unchanged. */
 export function fillRequest(message: Message, request: Call): Message {
   message.to = request.to;
   message.type = request.type;
@@ -60,8 +60,8 @@ export function* pause(pauseMs: number): Procedure<void> {
 }
 
 /**
- * Runs `procedure`, and abandons it at a pause if `isCancelled()`. Returns its result; undefined if
- * abandoned.
+ * Runs `procedure`, and checks `isCancelled()` each time it yields. Returns the procedure's result, or
+ * undefined if it was cancelled.
  */
 export function* unlessCancelled<T>(
   procedure: Procedure<T>,

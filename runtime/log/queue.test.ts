@@ -3,9 +3,9 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { Line, type Place } from './queue.ts';
 
-const line = suite('line');
+const line = suite('queue');
 
-line('has the order of an array, whichever element leaves', () => {
+line('has the same order as an array, whichever element is removed', () => {
   const random = new Random(7);
   const one = new Line<number>();
   let expected: number[] = [];

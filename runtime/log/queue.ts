@@ -1,11 +1,12 @@
 /**
- * What waits in a line of any length, first come, first served, and may leave from anywhere; every step is
- * O(1). Array.shift() moves what is left of a long array, and a Set passes all places that others have left.
+ * A FIFO queue, implemented as a doubly linked list. Adding an element and removing any element are O(1).
+ * The built-in types are slower for long queues: Array.shift() moves the remaining elements, and finding
+ * the first element of a Set skips over all deleted entries.
  */
 export class Line<T> implements Iterable<T> {
-  /** The places are a ring: this one, without an element, is between the last and the first. */
+  /** The sentinel node of the circular list. It has no element, and sits between the last and the first. */
   readonly #ends: Place<T>;
-  /** Set here only. They are fields, since each change asks. */
+  /** `length` and `first` are read-only for callers. They are fields, since every change reads them. */
   length = 0;
   first: T | undefined;
 
@@ -18,7 +19,7 @@ export class Line<T> implements Iterable<T> {
     return this.#ends.before.element;
   }
 
-  /** At the end; returns the place that delete() takes. */
+  /** Adds an element at the end. Returns its node, which delete() accepts. */
   add(element: T): Place<T> {
     return this.#addAfter(this.#ends.before, element);
   }
@@ -27,6 +28,7 @@ export class Line<T> implements Iterable<T> {
     return this.#addAfter(this.#ends, element);
   }
 
+  /** Removes and returns the first element, or undefined if the queue is empty. */
   take(): T | undefined {
     const { next } = this.#ends;
     this.delete(next);
@@ -37,7 +39,7 @@ export class Line<T> implements Iterable<T> {
     return Array.from({ length: this.length }, () => this.take() as T);
   }
 
-  /** False: the element had left already. */
+  /** Removes an element. Returns false if it had already been removed. */
   delete(place: Place<T>): boolean {
     if (place.isTaken) return false;
     place.isTaken = true;
@@ -61,6 +63,7 @@ export class Line<T> implements Iterable<T> {
   }
 }
 
+/** A node of the linked list. */
 export interface Place<T> {
   readonly element: T;
   before: Place<T>;

@@ -1,4 +1,4 @@
-/** Reading a position (protocol.md#read-at-tail): one-sided, at the tail of its chain. See look.ts. */
+/** Reads a position from the last replica of its chain, without messages (protocol.md#read-at-tail). */
 import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
@@ -6,11 +6,11 @@ import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
 import { Look } from './look.ts';
 import { type Procedure, pause } from './procedure.ts';
 
-/** Between two looks at a position that is being written. */
+/** The first pause while polling a position that is being written. It doubles up to PAUSE_MS_MAX. */
 const FIRST_PAUSE_MS = 0.02;
 const PAUSE_MS_MAX = 1;
 
-/** The entry at `position` if the whole chain holds it now; undefined while it is undecided. */
+/** Returns the entry at `position` if the whole chain holds it, or undefined if it is still undecided. */
 export function readComplete(client: LogAccess, position: Position): LogEntry | undefined {
   const found = new Look(client).read(position, copyEntry);
   if (found === 'undecided') return undefined;
@@ -20,8 +20,8 @@ export function readComplete(client: LogAccess, position: Position): LogEntry | 
 }
 
 /**
- * Reads `position`. At or beyond the tail: ERR_UNWRITTEN, and nothing is decided. Below it: gives the
- * writer `holeFillMs` (Tango: 100 ms), then fills.
+ * Reads `position`. If it is undecided, waits up to `holeFillMs` for the writer (100 ms in the Tango
+ * paper), and then fills it. Throws ERR_UNWRITTEN at or beyond the tail, without filling.
  */
 export function* readPosition(client: LogAccess, position: Position): Procedure<LogEntry> {
   client.counters.reads++;
@@ -38,10 +38,10 @@ export function* readPosition(client: LogAccess, position: Position): Procedure<
   }
 }
 
-/** Fills, and returns what the position holds from now on. */
+/** Fills the position, and returns what it holds from now on. */
 export function* decidePosition(client: LogAccess, position: Position): Procedure<LogEntry> {
   const entry = yield* fillPosition(client, position);
-  // Not every unit may know yet that a prefix trim has passed it.
+  // A prefix trim may have passed the position without having reached every unit yet.
   const isTrimmed = position < client.memory.sequencer.trimMark();
   return isTrimmed ? { kind: 'trimmed', position } : entry;
 }
@@ -52,18 +52,18 @@ export function unwritten(position: Position): TangoError {
 }
 
 /**
- * True when `position` is below a prefix trim, begun or done, or when it and every position below it are
- * trimmed one by one, on every chain: one chain may have trimmed its share of a longer run, with live
- * positions of the others in between.
+ * Returns true if `position` is below the trim mark, or if it and every position below it have been trimmed
+ * individually. The second case checks every chain, because one chain may have trimmed its share of a range
+ * in which other chains still hold entries.
  */
 export function isPrefixTrimmed(client: LogAccess, position: Position): boolean {
   for (;;) {
     const { map, memory } = client;
     const mark = memory.sequencer.trimMark();
     if (position < mark) return true;
-    // With a window, the watermarks only tell which positions are in memory.
+    // For a log on disk, the watermarks only show which positions are in memory.
     if (memory.file !== undefined) return false;
-    // Lost is not trimmed, and there is no telling which lost positions had been.
+    // Lost positions do not count as trimmed, since it is unknown which of them had been trimmed.
     const isLost = map.projection.ranges.some(
       ({ from, to = Number.POSITIVE_INFINITY, extents }) =>
         from <= position && to > mark && extents.some(({ chain }) => chain.length === 0),
@@ -72,15 +72,15 @@ export function isPrefixTrimmed(client: LogAccess, position: Position): boolean 
     const isTrimmed = map
       .prefixAddresses(position + 1)
       .every(({ unit, address }) => memory.unit(unit).slots.watermark() >= address);
-    // AFTER the watermarks: only now is it known that they belonged to these units.
+    // Check the projection AFTER the watermarks, to know that they belonged to these units.
     if (client.isCurrent) return isTrimmed;
     client.refreshProjection();
   }
 }
 
 /**
- * First position in [from, to) that the tail of its chain does not hold; `to` if there is none. A lost
- * position counts as decided: no thread can ever decide it.
+ * Returns the first undecided position in [from, to), or `to` if there is none. A lost position counts as
+ * decided, because no thread can ever decide it.
  */
 export function decidedRunEnd(client: LogAccess, from: Position, to: Position): Position {
   const range = client.map.rangeOf(from);

@@ -6,7 +6,7 @@ const requests = suite('request table');
 
 const handler = (): RequestHandler => ({ onReply: () => {} });
 
-requests('ends each request once, with its own handler', () => {
+requests('returns the handler of each request exactly once', () => {
   const table = new RequestTable();
   const handlers = [handler(), handler(), handler()];
   const numbers = handlers.map((one) => table.issue(one, 7));
@@ -19,7 +19,7 @@ requests('ends each request once, with its own handler', () => {
   assert.is(table.open, 0);
 });
 
-requests('does not take a late reply for one to the next request of its slot', () => {
+requests('does not match a late reply to the next request in the same slot', () => {
   const table = new RequestTable();
   const late = table.issue(handler(), 7);
   table.take(late);
@@ -31,7 +31,7 @@ requests('does not take a late reply for one to the next request of its slot', (
   assert.is(table.take(next), second);
 });
 
-requests('gives a number again only after 65,536 others, all of them 32-bit words', () => {
+requests('reuses a request number only after 65,536 others, and every number fits 32 bits', () => {
   const table = new RequestTable();
   const seen = new Set<number>();
   for (let i = 0; i < 65_536; i++) {
@@ -41,10 +41,10 @@ requests('gives a number again only after 65,536 others, all of them 32-bit word
     assert.is(table.take(number)?.onReply.name, 'onReply');
   }
   assert.is(seen.size, 65_536);
-  assert.ok(seen.has(table.issue(handler(), 7)), 'then they begin anew');
+  assert.ok(seen.has(table.issue(handler(), 7)), 'then the numbers repeat');
 });
 
-requests('finds no request under a number that was never given', () => {
+requests('finds no request for a number that was never issued', () => {
   const table = new RequestTable();
   const number = table.issue(handler(), 7);
   for (const strange of [number + 1, number + 65_536, -1, -2147483648, 2147483647]) {
@@ -53,7 +53,7 @@ requests('finds no request under a number that was never given', () => {
   assert.is(table.open, 1);
 });
 
-requests('knows which are open to a thread that has died', () => {
+requests('lists the open requests to a thread that has died', () => {
   const table = new RequestTable();
   const [DEAD, ALIVE] = [3, 4];
   const numbers = [DEAD, ALIVE, DEAD, ALIVE].map((receiver) => table.issue(handler(), receiver));
@@ -62,7 +62,7 @@ requests('knows which are open to a thread that has died', () => {
     table.sentTo((receiver) => receiver === DEAD),
     [numbers[2]],
   );
-  // The slot that is free again is used for another request.
+  // The freed slot is reused for another request.
   const reused = table.issue(handler(), ALIVE);
   assert.equal(
     table.sentTo((receiver) => receiver === ALIVE).toSorted(),
@@ -71,7 +71,7 @@ requests('knows which are open to a thread that has died', () => {
   assert.is(table.sentTo(() => true).length, table.open);
 });
 
-requests('are overdue after one whole period, not before, and until they end', () => {
+requests('reports a request as overdue after one full period, until it is answered', () => {
   const table = new RequestTable();
   const early = table.issue(handler(), 7);
   assert.equal(table.overdue(), [], 'the period it was issued in was not a whole one');

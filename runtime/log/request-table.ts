@@ -1,12 +1,15 @@
 /**
- * Requests that await their reply. A number is reused only after 65,536 others of its slot, so duplicate or
- * late replies match nothing. The tenant in a message tells those to an earlier tenant of the thread's index.
+ * The table of requests that await a reply. A request's number consists of a slot and a 16-bit generation,
+ * so duplicate and late replies match no request. Replies to an earlier thread with the same index are
+ * filtered out before they get here, by the message's `tenant`.
  */
 import type { Message } from '../../actors/message.ts';
 import { assert } from '../../shared-memory/assert.ts';
 
 export interface RequestHandler {
-  /** The reply, reused after the call; or a message that only says NO_ANSWER or ACTOR_EXITED. */
+  /**
+   * Receives the reply, or a message with NO_ANSWER or ACTOR_EXITED. The message is reused after the call.
+   */
   onReply(message: Message): void;
 }
 
@@ -16,23 +19,26 @@ const SLOTS_MAX = 1 << SLOT_BITS;
 export class RequestTable {
   readonly #handlers: (RequestHandler | undefined)[] = [];
   readonly #generations: number[] = [];
-  /** Incarnation of the thread that was to serve each request. */
+  /** The incarnation of the thread to which each request was sent. */
   readonly #receivers: number[] = [];
   /** The period in which each request was issued. */
   readonly #issuedIn: number[] = [];
   readonly #free: number[] = [];
   #period = 0;
 
-  /** Requests that await their reply. */
+  /** The number of requests that await a reply. */
   get open(): number {
     return this.#handlers.length - this.#free.length;
   }
 
-  /** Registers a request that thread `receiver`, an incarnation, is to serve; returns its number. */
+  /** Registers a request to the thread with incarnation `receiver`, and returns the request's number. */
   issue(handler: RequestHandler, receiver: number): number {
     const slot = this.#free.pop() ?? this.#handlers.length;
     if (slot === this.#handlers.length) {
-      assert(slot < SLOTS_MAX, 'requests are bounded by the windows of appends and procedures');
+      assert(
+        slot < SLOTS_MAX,
+        'the windows of appends and procedures must bound the number of requests',
+      );
       this.#generations.push(0);
     }
     this.#handlers[slot] = handler;
@@ -41,7 +47,7 @@ export class RequestTable {
     return slot | (this.#generations[slot] << SLOT_BITS);
   }
 
-  /** Ends a request: its handler, or undefined when the number is not open (any more). */
+  /** Removes a request and returns its handler, or undefined if no open request has that number. */
   take(operation: number): RequestHandler | undefined {
     const slot = operation & (SLOTS_MAX - 1);
     if (operation !== (slot | (this.#generations[slot] << SLOT_BITS))) return undefined;
@@ -53,14 +59,14 @@ export class RequestTable {
     return handler;
   }
 
-  /** Numbers of the open requests to threads that satisfy `matches`. */
+  /** Returns the numbers of the open requests whose receivers satisfy `matches`. */
   sentTo(matches: (receiver: number) => boolean): number[] {
     return this.#select((slot) => matches(this.#receivers[slot]));
   }
 
   /**
-   * Begins a new period and returns the numbers of requests that have been open for one whole
-   * period at least. The caller keeps the time, so that a request need not read the clock.
+   * Starts a new period, and returns the numbers of the requests that have been open for at least one full
+   * period. The caller runs the timer, so that issuing a request need not read the clock.
    */
   overdue(): number[] {
     this.#period++;

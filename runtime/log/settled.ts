@@ -1,12 +1,12 @@
-/** How an operation ends: one of the two is called, once. */
+/** Receives the outcome of an operation. Exactly one of the two methods is called, once. */
 export interface Completion<T> {
   done(value: T): void;
   failed(error: unknown): void;
 }
 
-/** The value or error of an operation, for a thread that blocks until it has ended, or goes on then. */
+/** Stores the value or error of an operation, like a promise whose state can be read synchronously. */
 export class Settled<T> implements Completion<T> {
-  /** undefined if it has not failed. */
+  /** The error, or undefined if the operation has not failed. */
   error: unknown;
   #settled = false;
   #value: T | undefined;
@@ -14,7 +14,7 @@ export class Settled<T> implements Completion<T> {
   #listener: (() => void) | undefined;
   readonly isSettled = (): boolean => this.#settled;
 
-  /** For the next operation. */
+  /** Resets the object for the next operation. */
   begin(): void {
     this.#settled = this.#hasFailed = false;
     this.#value = this.error = undefined;
@@ -31,16 +31,18 @@ export class Settled<T> implements Completion<T> {
     this.#settle();
   }
 
-  /** Calls `listener` once the operation has ended, from within whatever ends it. One at a time. */
+  /**
+   * Calls `listener` synchronously when the operation completes. There can be only one listener at a time.
+   */
   whenSettled(listener: () => void): void {
     if (this.#settled) listener();
     else this.#listener = listener;
   }
 
-  /** The value, or throws the error. */
+  /** Returns the value, or throws the error. */
   take(): T {
     if (this.#hasFailed) throw this.error;
-    if (!this.#settled) throw new Error('an operation ends before its own deadline');
+    if (!this.#settled) throw new Error('the result of an operation was read before it completed');
     return this.#value as T;
   }
 

@@ -1,6 +1,7 @@
 /**
- * One stream, read in order (protocol.md#backpointers): sync() learns the positions by striding over the
- * backpointers, next() reads them. sync() before next() makes reads linearizable; next() asks no sequencer.
+ * Reads one stream in order (protocol.md#backpointers). sync() finds the stream's positions by following
+ * backpointers from the tail, and next() reads them. Calling sync() before next() makes reads linearizable;
+ * next() itself never contacts the sequencer.
  */
 
 import { MessageType } from '../../actors/message.ts';
@@ -26,11 +27,11 @@ import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedur
 import { isPrefixTrimmed, readPosition } from './read.ts';
 import { Turns } from './turns.ts';
 
-/** Between two looks whether the previous call has ended. */
+/** The poll interval while a call waits for the previous call on the same reader. */
 const TURN_PAUSE_MS = 0.05;
 const STRIDES_AT_ONCE = 64;
 
-/** What a walk met at a position: backpointers to go on with, nothing of use, or the trim. */
+/** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
 type Met = 'linked' | 'nothing' | 'trimmed';
 
 export class StreamReader {
@@ -38,16 +39,16 @@ export class StreamReader {
   readonly #client: LogAccess;
   readonly #look: Look;
   readonly #pointers: Backpointers;
-  /** Positions known and not read, ascending from #next. Junk may be among them. */
+  /** The known positions in ascending order. Those from index #next on are unread. Some may hold junk. */
   #positions: Position[] = [];
   #next = 0;
-  /** Every position of the stream up to here is, or was, in the list. */
+  /** Every position of the stream up to and including this one has been added to #positions. */
   #known: Position;
   #occupied = false;
-  /** The list has a beginning: a trim that reaches above it would be a gap. */
+  /** Whether the reader has a fixed start. If so, a prefix trim of unread entries is an error. */
   #anchored: boolean;
 
-  /** `from`: first position of interest; without it whatever is not trimmed. */
+  /** @param from The first position to read. Defaults to the oldest entry that is not trimmed. */
   constructor(client: LogAccess, stream: StreamId, from?: Position) {
     this.#client = client;
     this.#look = new Look(client);
@@ -57,48 +58,51 @@ export class StreamReader {
     this.#anchored = from !== undefined;
   }
 
-  /** The position next() would try first; Infinity when nothing is known beyond what was read. */
+  /** The position that next() would read first, or Infinity if no unread position is known. */
   get nextPosition(): Position {
     return this.#positions[this.#next] ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Passes over known positions below `position`: the caller has read them. */
+  /** Skips the known positions below `position`, which the caller has read itself. */
   skipTo(position: Position): void {
     while (this.nextPosition < position) this.#next++;
   }
 
-  /** Known positions below `limit`, ascending; the caller reads them. Junk may be among them. */
+  /** Removes and returns the known positions below `limit`, for the caller to read. Some may hold junk. */
   takeKnown(limit: Position): Position[] {
     const known: Position[] = [];
     for (; this.nextPosition < limit; this.#next++) known.push(this.nextPosition);
     return known;
   }
 
-  /** Learns all positions below the tail; returns the last, or -1. ERR_TRIMMED: unread ones were trimmed. */
+  /**
+   * Finds the stream's positions below the tail. Returns the last unread position, or -1 if there is none.
+   * Throws ERR_TRIMMED if unread entries have been trimmed.
+   */
   *sync(): Procedure<Position> {
     yield* this.#alone(this.#learn(Number.POSITIVE_INFINITY));
     return this.#positions.at(-1) ?? -1;
   }
 
-  /** As sync(). False: there are more than `most` new positions, and none of them is known now. */
+  /** Like sync(), but records nothing and returns false if there are more than `most` new positions. */
   syncUpTo(most: number): Procedure<boolean> {
     return this.#alone(this.#learn(most));
   }
 
-  /** The next entry of the stream, junk skipped; undefined when nothing more is known. */
+  /** Reads the next entry, skipping junk. Returns undefined if no unread entry is known. */
   next(): Procedure<DataEntry | undefined> {
     return this.#alone(this.#readNext());
   }
 
   /**
-   * Hands every known entry to `handler` in log order, junk skipped, and returns their number. Waits for
-   * entries that are being written. An entry at which the handler throws counts as not read.
+   * Passes every known entry to `handler` in log order, skipping junk, and returns their number. Waits for
+   * entries that are being written. If the handler throws, that entry remains unread.
    */
   play(handler: (entry: PlayedEntry) => void): Procedure<number> {
     return this.#alone(this.#playAll(handler));
   }
 
-  /** Runs `call` once the previous one has ended, and so with the state that it has left. */
+  /** Serializes the calls on this reader: runs `call` once the previous call has completed. */
   *#alone<T>(call: Procedure<T>): Procedure<T> {
     while (this.#occupied) yield* pause(TURN_PAUSE_MS);
     this.#occupied = true;
@@ -135,10 +139,10 @@ export class StreamReader {
     yield* this.#walk(tail, found, most);
     if (found.length > most) return false;
     if (!this.#anchored) {
-      // For a new reader, what was trimmed before is not a gap.
+      // A new reader starts after any trimmed prefix, so drop those positions.
       while (found.length > 0 && isPrefixTrimmed(this.#client, found.at(-1)!)) found.pop();
     }
-    // At least half of the list: reading one entry after each sync() must not copy all the others each time.
+    // Compact only once half of the list is read. Otherwise each sync() could copy the whole list.
     if (this.#next > 0 && 2 * this.#next >= this.#positions.length) {
       this.#positions = this.#positions.slice(this.#next);
       this.#next = 0;
@@ -158,7 +162,7 @@ export class StreamReader {
     return undefined;
   }
 
-  /** Reads the position at #next, which decides it. Throws if a prefix trim has passed it. */
+  /** Reads the position at #next, and fills it if necessary. Throws if a prefix trim has removed it. */
   *#decideNext(): Procedure<LogEntry> {
     const position = this.#positions[this.#next];
     const entry = yield* readPosition(this.#client, position);
@@ -166,13 +170,13 @@ export class StreamReader {
     return entry;
   }
 
-  /** The handler may use this reader itself. If it throws, the entry counts as not read. */
+  /** Calls the handler, which may use this reader itself. If the handler throws, the entry remains unread. */
   #handOver(played: PlayedEntry, handler: (entry: PlayedEntry) => void): void {
     const positions = this.#positions;
     const next = this.#next;
     this.#occupied = false;
     try {
-      // It may take any amount of time, and no seal should have to wait for it.
+      // Leave the flight: the handler may run for any time, and must not delay a reconfiguration.
       this.#client.outside(() => handler(played));
     } catch (error) {
       if (this.#positions === positions && this.#next === next) this.#next--;
@@ -181,12 +185,12 @@ export class StreamReader {
     this.#occupied = true;
   }
 
-  /** A position trimmed alone is passed over; one below a prefix trim is a gap. */
+  /** Throws if a prefix trim has removed the position. An individually trimmed position can be skipped. */
   #passTrimmed(position: Position): void {
     if (isPrefixTrimmed(this.#client, position)) throw trimmedError(this.stream, position);
   }
 
-  /** Asks the sequencer for the tail and the backpointers an entry there would get. */
+  /** Asks the sequencer for the tail, and loads the stream's latest positions into #pointers. */
   *#askTails(): Procedure<Position> {
     const client = this.#client;
     const deadline = new Deadline(client);
@@ -205,12 +209,15 @@ export class StreamReader {
       }
       if (told.outcome === SEQUENCER_BUSY) yield* freeSequencer(deadline, patience);
       if (told.outcome === NO_ANSWER && deadline.passed) {
-        throw lateError('the sequencer', 'its answer is missing');
+        throw lateError('the sequencer', 'no reply arrived');
       }
     }
   }
 
-  /** Collects positions above #known, descending, starting with #pointers, up to more than `most`. */
+  /**
+   * Follows the backpointers, starting with #pointers, and adds the positions above #known to `found` in
+   * descending order. Stops early once it has found more than `most`.
+   */
   *#walk(tail: Position, found: Position[], most: number): Procedure<void> {
     const pointers = this.#pointers;
     const turns = new Turns(this.#client.context, STRIDES_AT_ONCE);
@@ -228,13 +235,13 @@ export class StreamReader {
       const met = yield* this.#stride(lowest);
       if (met === 'linked') continue;
       if (met === 'trimmed') return;
-      // Every pointer leads to junk: look at each position further down (protocol.md#junk-in-streams).
+      // Every pointer leads to junk, so scan the log backwards instead (protocol.md#junk-in-streams).
       lowest = yield* this.#scanDown(lowest, found, turns);
       if (lowest < 0) return;
     }
   }
 
-  /** Loads the pointers of the oldest position that has some. */
+  /** Loads the backpointers of the oldest entry in #pointers that has usable backpointers. */
   *#stride(lowest: Position): Procedure<Met> {
     const pointers = this.#pointers;
     const candidates = pointers.positions.slice(0, pointers.count);
@@ -242,14 +249,16 @@ export class StreamReader {
       const met = yield* this.#load(candidates[i]);
       if (met === 'trimmed') return met;
       const { positions, count, complete } = pointers;
-      // Its pointers must lead below what is listed, or the chain is cut here as well.
+      // The new pointers are usable only if they lead below the positions found so far.
       const leadsOn = complete || (count > 0 && positions[count - 1] < lowest);
       if (met === 'linked' && leadsOn) return met;
     }
     return 'nothing';
   }
 
-  /** Looks for an entry of the stream below `lowest`; returns its position, or -1 at the end. */
+  /**
+   * Scans backwards from `lowest` for an entry of the stream. Returns its position, or -1 if there is none.
+   */
   *#scanDown(lowest: Position, found: Position[], turns: Turns): Procedure<Position> {
     for (let position = lowest - 1; position > this.#known; position--) {
       if (turns.isOver()) yield* turns.next();
@@ -262,7 +271,10 @@ export class StreamReader {
     return -1;
   }
 
-  /** Decodes this stream's header of the entry at `position` into #pointers. ERR_TRIMMED: there is a gap. */
+  /**
+   * Loads this stream's backpointers from the entry at `position` into #pointers. Throws ERR_TRIMMED if a
+   * prefix trim has removed unread entries.
+   */
   *#load(position: Position): Procedure<Met> {
     for (;;) {
       let found: Met | 'undecided' | LogEntry['kind'] = this.#look.read(
@@ -271,11 +283,11 @@ export class StreamReader {
       );
       if (found === 'undecided') found = (yield* readPosition(this.#client, position)).kind;
       if (found === 'trimmed' && isPrefixTrimmed(this.#client, position)) {
-        // The end of history for a new reader; a gap for one that continues.
+        // For a new reader, history simply ends here. A reader with a fixed start would miss entries.
         if (this.#anchored) throw trimmedError(this.stream, position);
         return 'trimmed';
       }
-      // The next look locates what was read.
+      // 'data' means that the writer has just finished. Loop again to decode the entry's header.
       if (found !== 'data') return found === 'linked' ? found : 'nothing';
     }
   }

@@ -1,4 +1,4 @@
-/** The log as its own threads use it: they take all steps themselves, and host the client as an actor. */
+/** Creates the log client of an actor thread, such as the housekeeper's. It always uses the direct link. */
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { membershipOf } from './membership.ts';

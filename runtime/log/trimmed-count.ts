@@ -1,6 +1,4 @@
-/**
- * Counts trimmed positions. A copy of the log compares counts to find out whether a trim has overtaken it.
- */
+/** Counts trimmed positions. A backup or a migration compares counts to detect a concurrent trim. */
 import { TangoError } from '../../common/tango-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
@@ -10,8 +8,8 @@ import { type Procedure, pause } from './procedure.ts';
 const POSITIONS_PER_TURN = 4096;
 
 /**
- * How many positions in [from, to) are trimmed. Applications mostly trim their oldest entries, so the scan
- * runs backwards: that part of the count is then the most recent.
+ * Counts the trimmed positions in [from, to). Applications mostly trim their oldest entries, so the scan
+ * runs backwards and reads those positions last, when their state is most up to date.
  */
 export function* countTrimmed(client: LogAccess, from: Position, to: Position): Procedure<number> {
   const look = new Look(client);
@@ -27,7 +25,7 @@ function isTrimmed(look: Look, position: Position): boolean {
   try {
     return look.at(position) === 'trimmed';
   } catch (error) {
-    // Every replica is lost.
+    // A lost position does not count as trimmed.
     if (error instanceof TangoError && error.code === 'ERR_CORRUPT') return false;
     throw error;
   }

@@ -1,7 +1,9 @@
 /**
- * Divides long work into turns, so that the thread can do other work in between. Procedures count their
- * steps. In a loop that awaits one call after the other, most calls have their result already: timers and I/O
- * would wait until it has ended, and the thread would lose its session. So some calls settle a turn later.
+ * Splits long work into time slices, so that the event loop can run in between.
+ *
+ * Procedures count their steps with the class below. Public async calls use inTurns(). Most of them return
+ * an already resolved promise, so a loop that awaits them would starve timers and I/O, and the thread would
+ * lose its session. Once the slice is used up, a call therefore settles in the next event-loop tick.
  */
 
 import type { ActorContext } from '../../actors/actor.ts';
@@ -9,26 +11,26 @@ import { turnMs } from '../../shared-memory/real-time.ts';
 import { nextTurn } from './abort.ts';
 import { type Procedure, pause } from './procedure.ts';
 
-/** How long other work may have to wait. */
+/** The length of a time slice, which is how long other work may have to wait. */
 const TURN_MS = 2;
 
-/** Of a procedure, by its client's clock, which may be simulated. */
+/** Tracks the time slice of a procedure. It uses the client's clock, which may be simulated. */
 export class Turns {
-  /** A `between` for steps such as reading one entry. */
+  /** A suitable `between` for short steps, such as reading one entry. */
   static readonly SHORT_STEPS = 8;
   readonly #context: ActorContext;
   readonly #between: number;
   #steps = 0;
-  /** undefined: the clock was not read yet, since short work does not need it. */
+  /** The end of the slice. It is undefined until the clock is first read, which short work never does. */
   #endMs: number | undefined;
 
-  /** `between`: how many steps there are from one look at the clock to the next. */
+  /** @param between The number of steps between two reads of the clock. */
   constructor(context: ActorContext, between = 1) {
     this.#context = context;
     this.#between = between;
   }
 
-  /** Call after each step, or every few: whether it is time to let others run. */
+  /** Counts `steps` steps, and returns whether it is time to yield with next(). */
   isOver(steps = 1): boolean {
     this.#steps += steps;
     if (this.#steps < this.#between) return false;
@@ -44,12 +46,12 @@ export class Turns {
   }
 }
 
-/** Whether it is time to await nextTurn(). */
+/** Returns whether this event-loop tick has used up its time slice, so the caller should await nextTurn(). */
 export function isTurnOver(): boolean {
   return turnMs() >= TURN_MS;
 }
 
-/** Settles as `result` does, but in the next turn if this one is over. */
+/** Settles like `result`, but not before the next event-loop tick if the time slice is used up. */
 export function inTurns<T>(result: Promise<T>): Promise<T> {
   return isTurnOver() ? inNextTurn(result) : result;
 }

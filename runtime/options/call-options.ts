@@ -1,11 +1,14 @@
 /** The options of `tango.migrate()` and `tango.until()`. */
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 
+/** The options of {@link Tango.migrate}. */
 export interface MigrateOptions {
-  /** As for `open`. */
+  /** The cluster and the key prefix to move the log to. */
   readonly etcd: EtcdOptions;
 }
 
+/** The options of {@link Tango.until}. */
 export interface UntilOptions {
+  /** Aborting the signal ends the wait with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -1,4 +1,4 @@
-/** The shared memory of a new log, or which option to lower. */
+/** Allocates the shared memory of a new log. If that fails, the error names the option to lower. */
 import {
   allocateLog,
   type LogBuffers,
@@ -11,10 +11,13 @@ import { memoryError } from '../log/memory-error.ts';
 
 const MIB = 1024 * 1024;
 
-/** Where the address space is limited, a unit reserves only this, or half as much again as its limit. */
+/** The address space that a unit reserves if the full reservation fails. See smallUnitBytes(). */
 const SMALL_UNIT_BYTES = 384 * MIB;
 
-/** Throws ERR_OUT_OF_MEMORY with advice; nothing of the log is kept then. */
+/**
+ * Allocates the log's buffers, and retries with smaller units if address space is limited. Throws
+ * ERR_OUT_OF_MEMORY if that fails too.
+ */
 export function allocateOrAdvise(sizes: LogSizes): LogBuffers {
   try {
     return allocateLog(sizes);
@@ -32,16 +35,16 @@ function smallUnitBytes(sizes: LogSizes): number {
   return Math.min(UNIT_BYTES_MAX, Math.max(forLimit, Math.min(SMALL_UNIT_BYTES, 4 * forLimit)));
 }
 
-/** Storage units take most of it, unless very many threads may attach. */
+/** Names the options to lower. Storage units use most of the memory, unless `attachMax` is very large. */
 function adviceFor(sizes: LogSizes): string {
   const { storageUnits, spareUnits, actorThreads, attachMax } = sizes;
   const logBytes = nominalBytes(sizes);
   const units = (storageUnits + spareUnits) * logBytes;
   const mailboxes = mailboxBytes(sizes);
-  const wanted = `it wants ${Math.ceil((units + mailboxes) / MIB)} MiB`;
+  const wanted = `it needs ${Math.ceil((units + mailboxes) / MIB)} MiB`;
   if (mailboxes > units) {
     return `${wanted}, lower attachMax=${attachMax} or actorThreads=${actorThreads - 1}`;
   }
-  const each = `${storageUnits} storageUnits and ${spareUnits} spareUnits of that`;
+  const each = `${storageUnits} storageUnits and ${spareUnits} spareUnits of that size`;
   return `${wanted}, lower logBytes=${logBytes}, with ${each}`;
 }

@@ -1,4 +1,4 @@
-/** What `open` accepts, with defaults and checks. */
+/** The options of `open()`, with their defaults and validation. */
 import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes, nominalBytes } from '../../actors/log-memory.ts';
@@ -12,99 +12,157 @@ import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { checkDurability, type Durability } from '../log/durability.ts';
 
+/**
+ * The options of {@link open}. An unknown option, or a value that is out of range, causes
+ * `ERR_INVALID_ARGUMENT`. Most programs need only `directory`.
+ *
+ * @example
+ * ```js
+ * const tango = await open({ directory: 'data', durability: 'later' });
+ * await (await tango.map('users')).set(1, 'ann');
+ * await tango.close();
+ * ```
+ */
 export interface OpenOptions {
   /**
-   * How this thread, and the threads that attach, reach sequencer and storage units. 'direct'
-   * (default): the calling thread takes their steps itself, on shared memory. 'mailbox': their actors
-   * are asked, by message. Threads of both kinds may use one log: `attach(handle, { link })`.
+   * How this thread reaches the sequencer and the storage units. It is also the default for threads that
+   * attach. See {@link LinkKind}.
+   * @default `'direct'`
    */
   readonly link?: LinkKind | undefined;
   /**
-   * False: no sequencer; appends probe for the next free position, slower, and streams are not
-   * available. Default true.
+   * Whether the log has a sequencer. Without one, appends probe for the next free position, which is
+   * slower, and there are no streams and no objects. A log with `directory` or `etcd` must have a
+   * sequencer.
+   * @default `true`
    */
   readonly sequencer?: boolean | undefined;
-  /** Storage units, 1 … 64; default 2; a multiple of `replicas`. */
+  /**
+   * The number of storage units, from 1 to 64. It must be a multiple of `replicas`. The log is striped over
+   * `storageUnits / replicas` chains.
+   * @default `2`
+   */
   readonly storageUnits?: number | undefined;
-  /** Chain length, 1 … 8; default 2. */
+  /**
+   * The number of storage units that hold a copy of each entry, from 1 to 8.
+   * @default `2`
+   */
   readonly replicas?: number | undefined;
   /**
-   * Memory for this many further storage units, 0 … 64, for replacement and growth; default: as many
-   * as `storageUnits`. Touched as it is used.
+   * The number of spare storage units, from 0 to 64. Spares replace failed units, and {@link
+   * SharedLog.reconfigure} adds them to the log. A spare takes up physical memory only when it is used.
+   * @default The value of `storageUnits`.
    */
   readonly spareUnits?: number | undefined;
   /**
-   * Threads for sequencer and storage units, 1 … 64; default: one on up to four cores, then a quarter
-   * of the cores. One more is the housekeeper's.
+   * The number of threads that host the sequencer and the storage units, from 1 to 64. The log has one more
+   * thread for housekeeping, and another for the disk or etcd.
+   * @default 1 on up to four cores, otherwise a quarter of the cores.
    */
   readonly actorThreads?: number | undefined;
   /**
-   * Limits the size of the log, for each chain of storage units: 64 KiB … 2 GiB, or Infinity. By default only
-   * the disk limits a store, and a log in memory grows up to 2 GiB. The data of all objects may take 45 % of
-   * the limit. Beyond that, a change that adds data is refused with ERR_LOG_FULL; deletions always go
-   * through.
+   * The maximum size of the log for each chain of storage units: from 64 KiB to 2 GiB, or `Infinity`. See
+   * docs/operations/memory.md.
+   *
+   * The data of all objects may use 45 % of the limit. Beyond that, a change that adds data fails with
+   * `ERR_LOG_FULL`. Deletions always succeed.
+   *
+   * An existing store remembers a larger limit, and `Infinity` removes its limit. A smaller limit applies
+   * only until the log is closed, and is rejected if the store is far larger. In etcd, a larger value
+   * raises the limit of the existing log.
+   * @default No limit: a store grows until the disk is full, and a log in memory grows to 2 GiB.
    */
   readonly logBytes?: number | undefined;
   /**
-   * How many bytes of changes the log keeps for `at()`, feeds and `log.read`: 0 or more, or Infinity.
-   * Default: 112 MiB, or 7/16 of `logBytes`. If you set it, the log also keeps what open feeds and snapshots
-   * need. History gives way when the log reaches its limit or the disk fills up. Needs `compaction`.
+   * How many bytes of past changes the log retains for snapshots, feeds and `log.read`: 0 or more, or
+   * `Infinity`. It cannot be combined with `compaction: false`.
+   *
+   * If it is set, the log also retains whatever open feeds and snapshots need. History is trimmed
+   * regardless when the log reaches its limit or the disk fills up. A store does not remember this option,
+   * so pass it on every open.
+   * @default 112 MiB, or 7/16 of `logBytes` if that is set.
    */
   readonly historyBytes?: number | undefined;
-  /** Bytes of the largest payload, 1 … 64 MiB; default 64 KiB. */
+  /**
+   * The largest payload that `log.append` accepts, from 1 byte to 64 MiB. `logBytes` must have space for
+   * two such entries and their headers. For an existing store, it can only be raised, and is remembered.
+   * @default `65536`
+   */
   readonly entryBytesMax?: number | undefined;
-  /** Threads attached at once, the owner included, 1 … 1024; default: four for each core, at least 256. */
+  /**
+   * The maximum number of threads that use the log at the same time, from 1 to 1024. The thread that opens
+   * the log counts as one.
+   * @default Four per core, and at least 256.
+   */
   readonly attachMax?: number | undefined;
-  /** Age at which an unwritten position is filled, 1 … 3,600,000 milliseconds; default 100. */
+  /**
+   * How long a reader waits for an unfinished entry before it fills the position, from 1 to 3,600,000
+   * milliseconds.
+   * @default `100`
+   */
   readonly holeFillMs?: number | undefined;
   /**
-   * Locks and ephemeral nodes of a thread are freed when its event loop has been blocked for this long,
-   * 100 … 3,600,000 milliseconds; default 10,000. When the thread closes the log or dies, they are
-   * freed immediately.
+   * How long a thread's event loop may be blocked before the thread loses its locks and ephemeral nodes,
+   * from 100 to 3,600,000 milliseconds. If the thread closes the log or dies, they are released
+   * immediately. With `etcd` it is at least 1000, and also applies to a process that has died or lost its
+   * connection. See docs/guides/sessions.md.
+   * @default `10000`
    */
   readonly sessionTimeoutMs?: number | undefined;
-  /** K: backpointers per stream and entry, 4 … 16, a multiple of 4; default 4. */
+  /**
+   * How many links to earlier entries an entry stores for each of its streams: 4, 8, 12 or 16. The Tango
+   * paper calls it K. It cannot be changed for an existing store.
+   * @default `4`
+   */
   readonly backpointers?: number | undefined;
   /**
-   * Whether the log writes checkpoints and trims itself; default true. With false, `checkpoint` and `forget`
-   * are up to you. Entries of `log.append` are trimmed with the rest, and a log without objects is left
-   * alone. `trigger`, above 0 and below 1, sets the default of `historyBytes` as a share of `logBytes` (or of
-   * 256 MiB), between 1/4 and 7/16.
+   * Whether the log writes checkpoints and trims itself automatically. If it is `false`, call {@link
+   * Tango.checkpoint} and {@link Tango.forget} yourself. Automatic trims also remove entries from
+   * `log.append`, but a log without objects is never trimmed automatically.
+   *
+   * `trigger` is a number above 0 and below 1. It sets the default of `historyBytes` as a fraction of
+   * `logBytes` (or of 256 MiB), and is clamped to the range from 1/4 to 7/16.
+   * @default `true`
    */
   readonly compaction?: boolean | { readonly trigger?: number | undefined } | undefined;
   /**
-   * Keeps the log in this directory: what was acknowledged is there again after the process, or the machine,
-   * has died. Made if there is none; one process at a time (ERR_LOCKED). Sizes that are not given are those
-   * with which the store was made.
+   * Stores the log on disk in this directory, so that it survives a crash of the process or the machine.
+   * The directory is created if necessary, and an existing store is opened. Size options that you omit are
+   * taken from the store. Only one process can open it at a time; others get `ERR_LOCKED`. See
+   * docs/operations/durability.md.
+   * @default None: the log is in memory only.
    */
   readonly directory?: string | undefined;
   /**
-   * With `directory`. 'commit' (default): calls return, or resolve, once the disk has the result. 'later':
-   * no call waits for the disk, which follows within a tenth of a second; `flush()` waits for it.
+   * Whether calls wait until their results are on disk. It requires `directory`. With `'later'`, changes
+   * are flushed within about 100 ms, and a crash can lose them. See {@link Durability}.
+   * @default `'commit'`
    */
   readonly durability?: Durability | undefined;
   /**
-   * Shares the log with other processes, on this machine or others, by an etcd cluster
-   * (docs/operations/etcd.md): what is acknowledged has been kept by most of its members. With `directory` a
-   * store that is there moves to the cluster, once. `logBytes` and `entryBytesMax` are the same in all
-   * processes; by default those of the first one. `sessionTimeoutMs` is at least 1000: a process that has
-   * been dead or cut off for as long loses its locks.
+   * Stores the log in an etcd cluster, so that processes on this and other machines can share it. A change
+   * is acknowledged once a majority of the members has stored it. See docs/operations/etcd.md.
+   *
+   * If `directory` also names a store, that store is migrated to the cluster, once. `logBytes` and
+   * `entryBytesMax` are the same in all processes, and default to the values of the process that created
+   * the log.
+   * @default None: the log belongs to this process.
    */
   readonly etcd?: EtcdOptions | undefined;
   /**
-   * Aborting during startup cancels `open()` with ERR_ABORTED, and nothing is changed. With `etcd` it has no
-   * effect once this call has created, upgraded or moved the log there.
+   * Aborting during startup cancels `open()` with `ERR_ABORTED`, and nothing is changed. With `etcd`, the
+   * signal has no effect once this call has created, upgraded or migrated the log.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Checked options with every default filled in. */
+/** The validated options, with every default filled in. */
 export interface LogOptions extends LogSizes {
   readonly holeFillMs: number;
   readonly sessionTimeoutMs: number;
   readonly link: LinkKind;
   readonly sequencer: boolean;
-  /** 0: no compaction. */
+  /** The value of `compaction.trigger`, or 0 if compaction is off. */
   readonly compactAt: number;
   readonly directory: string | undefined;
   readonly durability: Durability;
@@ -120,14 +178,14 @@ const ATTACH_MAX = 1024;
 const ATTACH_USUAL = 256;
 const ATTACH_PER_CORE = 4;
 const HOUSEKEEPER_THREADS = 1;
-/** The journal, or the gateway. */
+/** The backend thread, which hosts the journal or the gateway. */
 const OUTSIDE_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +
   'historyBytes holeFillMs sessionTimeoutMs backpointers compaction directory durability etcd signal'
 ).split(' ');
 
-/** Throws ERR_INVALID_ARGUMENT with the option's name, its value and the valid range. */
+/** Validates the options and fills in defaults. Throws ERR_INVALID_ARGUMENT for an invalid option. */
 export function checkOpenOptions(options: OpenOptions): LogOptions {
   checkKeys('open', options, KEYS);
   checkSignal(options.signal);
@@ -177,12 +235,15 @@ export function checkOpenOptions(options: OpenOptions): LogOptions {
   return checked;
 }
 
-/** More than the machine has cores. Of a thread that has not attached, no memory is touched. */
+/** Returns the default of `attachMax`. It can be generous, because an unused slot touches no memory. */
 export function usualThreads(cores: number): number {
   return Math.min(ATTACH_MAX, Math.max(ATTACH_USUAL, ATTACH_PER_CORE * cores));
 }
 
-/** The directory that is named, if one is. The other options may need what is there. */
+/**
+ * Validates and returns the `directory` option alone. It is needed before the other options, whose defaults
+ * may come from the store.
+ */
 export function directoryOf(options: OpenOptions): string | undefined {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');
@@ -207,7 +268,7 @@ function durabilityOf(given: unknown, directory: string | undefined): Durability
   throw invalid('durability', durability, 'used with `directory`');
 }
 
-/** 'direct' by default. */
+/** Validates a `link` option. Returns 'direct' if it is undefined. */
 export function checkLink(link: unknown): LinkKind {
   if (link === undefined) return 'direct';
   if (link === 'mailbox' || link === 'direct') return link;
@@ -235,7 +296,7 @@ function checkCompaction(compaction: unknown = true): number {
   throw invalid('compaction.trigger', trigger, 'a number above 0 and below 1');
 }
 
-/** Two of the largest entries, their headers and the unit's own tables must fit a unit. */
+/** Checks that a storage unit has space for its own tables and two of the largest entries. */
 function checkFit(sizes: LogOptions): void {
   const fits = (bytes: number): boolean => fitsUnit(bytes, footprintMax(sizes));
   if (fits(nominalBytes(sizes))) return;

@@ -1,4 +1,4 @@
-/** What an application may ask of a reconfiguration: checked before anything is sealed. */
+/** Validates and performs the reconfigurations that an application requests with `log.reconfigure()`. */
 
 import type { UnitId } from '../../actors/actor-ids.ts';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
@@ -9,18 +9,32 @@ import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 
+/**
+ * The change that {@link SharedLog.reconfigure} makes. Set at least one field. The fields are applied in
+ * the order `remove`, `add`, `sequencer`.
+ */
 export interface ProjectionChange {
-  /** A storage unit that leaves every chain, and is replaced by a spare. Each chain needs another replica. */
+  /**
+   * The storage unit to remove. It leaves all of its chains, and a spare replaces it. A unit that holds the
+   * last replica of a position cannot be removed.
+   */
   readonly remove?: UnitId | undefined;
-  /** Storage units to add, a multiple of `replicas`: positions from the tail on use them as well. */
+  /**
+   * The number of storage units to add: a multiple of `replicas`. The log uses them for positions from the
+   * current tail on. They are taken from the `spareUnits`. A log in etcd does not support this.
+   */
   readonly add?: number | undefined;
-  /** 'replace': a new sequencer; also after 'none'. 'none': appends probe from here on. */
+  /**
+   * `'replace'` starts a new sequencer, even if the log has none. `'none'` removes the sequencer: appends
+   * then probe for the next free position, which is slower, and there are no streams and no objects. A log
+   * on disk or in etcd does not support `'none'`.
+   */
   readonly sequencer?: 'replace' | 'none' | undefined;
 }
 
 const KEYS = ['remove', 'add', 'sequencer'];
 
-/** Throws ERR_INVALID_ARGUMENT before anything is changed. */
+/** Validates a requested change before anything is sealed. Throws ERR_INVALID_ARGUMENT or ERR_UNSUPPORTED. */
 export function checkChange(client: LogAccess, change: ProjectionChange): void {
   checkKeys('reconfigure', change, KEYS);
   const { remove, add, sequencer } = change;
@@ -49,7 +63,7 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   if (remove !== undefined) checkRemovable(client, remove);
 }
 
-/** The last replica of a position is not removed. */
+/** Throws unless `unit` is in the projection, and every position on it has another replica. */
 function checkRemovable({ map }: LogAccess, unit: UnitId): void {
   if (!map.has(unit)) {
     throw invalid('remove', unit, `a storage unit of the projection (${map.units().join(', ')})`);
@@ -61,7 +75,7 @@ function checkRemovable({ map }: LogAccess, unit: UnitId): void {
   }
 }
 
-/** Carries the checked `change` out, one part after the other. */
+/** Performs a validated change, with one reconfiguration for each of its parts. */
 export function* changeAsAsked(client: LogAccess, change: ProjectionChange): Procedure<Projection> {
   const { remove, add, sequencer } = change;
   const asked = true;

@@ -6,7 +6,7 @@ import { ChunkWarmer } from './chunk-warmer.ts';
 const MIB = 2 ** 20;
 const warming = suite('chunk warmer');
 
-/** A unit of which `used` chunks are in use, and what is touched of each of them. */
+/** A fake unit whose first `used` chunks are in use. It records how much of each chunk has been touched. */
 class Unit {
   readonly count = 8;
   readonly chunkBytes: number;
@@ -33,7 +33,7 @@ class Unit {
   }
 }
 
-/** The most that was touched between two pauses. */
+/** Runs one round, and returns the most bytes that were touched between two pauses. */
 function round(warmer: ChunkWarmer, unit: Unit): number {
   let most = 0;
   let before = unit.sum;
@@ -45,7 +45,7 @@ function round(warmer: ChunkWarmer, unit: Unit): number {
   return most;
 }
 
-warming('touches what comes next, once, and never much at a time', () => {
+warming('touches each upcoming chunk once, in small steps', () => {
   for (const chunkBytes of [MIB, 32 * MIB]) {
     const unit = new Unit(chunkBytes);
     const client = {

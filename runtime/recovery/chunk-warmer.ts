@@ -1,7 +1,7 @@
 /**
- * Touches memory before a thread writes to it: the system gives out a page when it is first used, which takes
- * a writer as long as several appends. The more of a unit is in use, the further ahead; once all of it was in
- * use, nothing is left to do.
+ * Pre-faults the memory that writers will use next. The operating system maps a page on first use, which
+ * costs a writer as much time as several appends. The warmer works further ahead as more of a unit is in
+ * use, and has nothing left to do once the whole unit has been used.
  *
  *   ├── in use ──┼── touched ──┼── never used ──┤
  */
@@ -10,12 +10,12 @@ import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
 const AHEAD_BYTES_MAX = 8 * 2 ** 20;
-/** In one flight, for which other threads may have to wait: that takes about a millisecond. */
+/** The bytes touched in one flight. This takes about a millisecond, and a reconfiguration may wait for it. */
 const AT_ONCE_BYTES = 128 * 1024;
 
 export class ChunkWarmer {
   readonly #client: LogAccess;
-  /** For each unit, how many chunks were touched, and below which all were in use. */
+  /** For each unit, the number of leading chunks that have been touched, and that have been in use. */
   readonly #touched = new Map<UnitId, number>();
   readonly #used = new Map<UnitId, number>();
 
@@ -25,7 +25,7 @@ export class ChunkWarmer {
 
   *round(): Procedure<void> {
     const { map, memory } = this.#client;
-    // A window reuses the same few chunks.
+    // A log on disk keeps only a window in memory, and reuses the same few chunks.
     if (memory.sizes.hasWindow) return;
     for (const unit of map.units()) {
       const { chunks } = memory.unit(unit);

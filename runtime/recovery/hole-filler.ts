@@ -1,4 +1,7 @@
-/** Decides what was below the tail one round ago, and finishes trims. If it dies, the marks only lag. */
+/**
+ * Fills the holes that were below the tail one round ago, advances the decided mark, and finishes
+ * interrupted trims. If its thread dies, the only effect is that the marks lag behind.
+ */
 import { unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -10,9 +13,9 @@ import { decidedRunEnd } from '../log/read.ts';
 
 export class HoleFiller {
   readonly #client: LogAccess;
-  /** The tail one round ago: every writer below it has had its chance. */
+  /** The tail one round ago. Every writer below it has had `holeFillMs` to finish. */
   #tailBefore: Position = 0;
-  /** The memory mark that every unit has been told of, and the epoch in which they were told. */
+  /** The memory mark up to which every unit has been trimmed, and the epoch in which that was done. */
   #trimmed: Position = 0;
   #trimmedEpoch = 0;
 
@@ -20,7 +23,10 @@ export class HoleFiller {
     this.#client = client;
   }
 
-  /** False if a unit is full, gone or does not answer: the mark stays, but later holes are still filled. */
+  /**
+   * Fills a position. Returns false if a unit is full, gone or unresponsive. The decided mark then stops at
+   * the position, but later holes are still filled.
+   */
   *#decide(position: Position): Procedure<boolean> {
     try {
       yield* fillPosition(this.#client, position);
@@ -31,14 +37,14 @@ export class HoleFiller {
     }
   }
 
-  /** A trimmer may have died before the unit's actor heard of it, or the actor itself. */
+  /** Reminds units to reclaim memory, in case a trimming thread or the unit's actor has died. */
   #reclaim(): void {
     for (const unit of this.#client.map.units()) {
       if (this.#client.memory.unit(unit).slots.owesReclaim) this.#client.nudge(unitActor(unit));
     }
   }
 
-  /** A thread that trimmed or evicted a prefix may have died before every unit was told. */
+  /** Finishes a prefix trim or an eviction whose thread may have died before it reached every unit. */
   *#finishTrim(): Procedure<void> {
     const mark = this.#client.memory.sequencer.memoryMark();
     const { epoch } = this.#client.map;

@@ -7,7 +7,7 @@ import { firstProjection, NO_SEQUENCER, ProjectionMap } from '../../actors/proje
 import { hasThreads } from '../log/membership.ts';
 import { actorsAt, pickHome } from './homes.ts';
 
-/** Threads 0 to 2 for actors, 3 for the housekeeper. */
+/** Threads 0 to 2 host actors, and thread 3 is the housekeeper's. */
 const ACTOR_THREADS = 4;
 const HOUSEKEEPER = ACTOR_THREADS - 1;
 const UNITS = 4;
@@ -20,7 +20,7 @@ interface Bench {
   readonly map: ProjectionMap;
 }
 
-/** Sequencer on thread 0, units 0 and 2 on thread 1, units 1 and 3 on thread 2. */
+/** Places the sequencer on thread 0, units 0 and 2 on thread 1, and units 1 and 3 on thread 2. */
 function fresh(living: readonly number[] = [0, 1, 2, 3], sequencer = sequencerActor(0)): Bench {
   const sizes = { storageUnits: UNITS, spareUnits: 2, replicas: 2, logBytes: 64 * 1024 };
   const more = { entryBytesMax: 64, backpointers: 4, actorThreads: ACTOR_THREADS, attachMax: 1 };
@@ -30,7 +30,7 @@ function fresh(living: readonly number[] = [0, 1, 2, 3], sequencer = sequencerAc
   return { memory, map: new ProjectionMap(firstProjection(UNITS, 2, sequencer)) };
 }
 
-/** The thread lives and takes messages. */
+/** Marks the thread as alive and processing messages. */
 function begin({ threads }: LogMemory, thread: number): void {
   assert.is(threads.claim(thread, thread + 1), thread);
   threads.setTurning(thread, true);
@@ -44,12 +44,12 @@ function pick({ memory, map }: Bench, suspects = NONE, peers: readonly number[] 
   return pickHome(memory, map, suspects, peers);
 }
 
-homes('finds the actors of a thread, those of the projection only', () => {
+homes('lists only the actors of a thread that are in the projection', () => {
   const { memory, map } = fresh();
   assert.equal(actorsAt(memory, map, 0), [sequencerActor(0)]);
   assert.equal(actorsAt(memory, map, 1), [unitActor(0), unitActor(2)]);
   assert.equal(actorsAt(memory, map, HOUSEKEEPER), []);
-  // A spare, and a sequencer of before: no thread asks them.
+  // Neither a spare nor a replaced sequencer is in the projection.
   memory.homes.move(homeIndexOf(unitActor(UNITS)), HOUSEKEEPER);
   memory.homes.move(homeIndexOf(sequencerActor(1)), HOUSEKEEPER);
   assert.equal(actorsAt(memory, map, HOUSEKEEPER), []);
@@ -58,12 +58,12 @@ homes('finds the actors of a thread, those of the projection only', () => {
   assert.equal(actorsAt(memory, map, 1), [unitActor(0)]);
 });
 
-homes('knows no sequencer where the projection names none', () => {
+homes('lists no sequencer if the projection has none', () => {
   const { memory, map } = fresh([0], NO_SEQUENCER);
   assert.equal(actorsAt(memory, map, 0), []);
 });
 
-homes('knows whether any actor thread lives; clients do not count', () => {
+homes('reports whether any actor thread is alive, ignoring client threads', () => {
   const { memory } = fresh([]);
   assert.not(hasThreads(memory));
   begin(memory, ACTOR_THREADS);
@@ -81,7 +81,7 @@ homes('picks the thread with the fewest actors', () => {
   assert.is(pick(bench), 1);
 });
 
-homes('picks the living only, and none that is suspected', () => {
+homes('picks only a thread that is alive and not suspected', () => {
   const bench = fresh();
   end(bench.memory, 0);
   assert.is(pick(bench), 1);
@@ -89,17 +89,17 @@ homes('picks the living only, and none that is suspected', () => {
   assert.is(pick(fresh([2])), 2);
 });
 
-homes('keeps the replicas of a chain apart, even on a thread with more to do', () => {
+homes('separates the replicas of a chain, even if that means a busier thread', () => {
   const bench = fresh();
   bench.memory.homes.move(homeIndexOf(unitActor(1)), 0);
-  // Threads: 0 has sequencer and unit 1, 1 has units 0 and 2, 2 has unit 3.
+  // Thread 0 hosts the sequencer and unit 1, thread 1 hosts units 0 and 2, and thread 2 hosts unit 3.
   assert.is(pick(bench), 2);
   assert.is(pick(bench, NONE, [unitActor(3)]), 0);
   assert.is(pick(bench, NONE, [unitActor(3), unitActor(1)]), 1);
   assert.is(pick(bench, new Set([0, 1]), [unitActor(3)]), 2, 'unless there is no other');
 });
 
-homes('takes the housekeeper’s thread only while there is no other', () => {
+homes('picks the housekeeper’s thread only if there is no other', () => {
   const bench = fresh();
   assert.is(pick(bench, new Set([0, 1])), 2);
   assert.is(pick(bench, new Set([0, 1]), [unitActor(1), unitActor(3)]), 2, 'peers or not');
@@ -108,18 +108,18 @@ homes('takes the housekeeper’s thread only while there is no other', () => {
   assert.is(pick(fresh([])), undefined);
 });
 
-homes('prefers a thread that takes messages to one that is still starting', () => {
+homes('prefers a running thread to a thread that is still starting', () => {
   const { memory, map } = fresh([1, 2, 3]);
-  // A successor has its index and does not turn yet.
+  // A replacement thread has claimed its index, but does not process messages yet.
   memory.threads.claim(0, 1);
   assert.is(pick({ memory, map }), 1);
   assert.is(pick({ memory, map }, new Set([1, 2])), HOUSEKEEPER);
-  assert.is(pick({ memory, map }, new Set([1, 2, 3])), 0, 'it will turn soon');
+  assert.is(pick({ memory, map }, new Set([1, 2, 3])), 0, 'a starting thread is better than none');
   memory.threads.setTurning(0, true);
   assert.is(pick({ memory, map }), 0);
 });
 
-homes('takes a thread that sleeps for one that takes messages', () => {
+homes('treats a sleeping thread as running', () => {
   const { memory, map } = fresh([1]);
   memory.threads.claim(0, 1);
   memory.threads.prepareToSleep(0);

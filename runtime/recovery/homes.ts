@@ -1,4 +1,4 @@
-/** Chooses threads for actors that need a new one. */
+/** Chooses a new host thread for an actor. The thread with the lowest cost wins. */
 import { homeIndexOf, unitActor } from '../../actors/actor-ids.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ActorId } from '../../actors/message.ts';
@@ -14,13 +14,17 @@ const STARTING_COST = 10_000;
 /** Replicas of one chain should not die together. */
 const PEER_COST = 100;
 
+/** Returns the actors of the projection that `thread` hosts. */
 export function actorsAt(memory: LogMemory, map: ProjectionMap, thread: ThreadIndex): ActorId[] {
   const actors = map.units().map(unitActor);
   if (map.sequencer !== NO_SEQUENCER) actors.push(map.sequencer);
   return actors.filter((actor) => memory.homes.home(homeIndexOf(actor)) === thread);
 }
 
-/** The living actor thread that suits an actor best, preferably away from its peers; undefined: none. */
+/**
+ * Returns the best live actor thread for an actor, preferably one that hosts none of its `peers`. Returns
+ * undefined if there is no live actor thread.
+ */
 export function pickHome(
   memory: LogMemory,
   map: ProjectionMap,

@@ -1,15 +1,15 @@
 /**
- * The housekeeper: the background work that keeps a log whole. One actor, on a thread of its own that hosts
- * nothing else while other threads live:
+ * The housekeeper is the actor that does the log's background work. It has its own thread, which hosts
+ * other actors only if no other thread is alive.
  *
- *   monitor      notices threads that are dead or stalled, and reconfigures at once
- *   restorer     moves actors to idle threads, fills up short chains, rebuilds their past
- *   filler       decides every position below the tail of one round earlier
- *   checkpoints  of the stream state, into the log
- *   warmer       touches memory before it is written to
+ *   monitor      detects dead and stalled threads, and reconfigures the log
+ *   restorer     moves actors to idle threads, adds spares to short chains, and rebuilds their contents
+ *   filler       fills the holes that were below the tail one round earlier
+ *   checkpoints  write the sequencer's stream state to the log
+ *   warmer       pre-faults memory before it is written
  *
- * All of it works on shared memory with a client of its own. Its death only delays things, and every other
- * client can do the monitor's part.
+ * All tasks work on shared memory, through the housekeeper's own client. If the housekeeper dies, this work
+ * is only delayed, and any other client can do the monitor's repairs.
  */
 import { parentPort } from 'node:worker_threads';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
@@ -31,22 +31,22 @@ import { warmUpScan } from './sequencer-build.ts';
 import { checkpointStreams } from './stream-checkpointer.ts';
 import type { StalledMessage } from './supervision.ts';
 
-/** Deaths are dealt with as soon as they are noticed; this is for stalls, and for deaths that were not. */
+/** The monitor's poll interval. An exit triggers it at once; polling finds stalls and missed exits. */
 const MONITOR_MS = 100;
 const RESTORE_MS = 100;
 const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
 
-/** A part of the housekeeping: a round, and a pause after it. */
+/** A periodic task: round() runs, and runs again `everyMs` after it has completed. */
 interface Chore {
   readonly everyMs: number;
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
-  /** Something happened during the round: another one follows immediately. */
+  /** Set if the task was triggered while it was running. The next round then starts immediately. */
   again?: boolean;
 }
 
-/** The housekeeper of a log, for the one thread that loads this, with the client that it works with. */
+/** Creates the housekeeper and its log client. Only the housekeeper's thread loads this module. */
 export function housekeeperOn(
   thread: ThreadIndex,
   memory: LogMemory,
@@ -89,19 +89,21 @@ export class Housekeeper implements Actor {
     this.#client.receive(message);
   }
 
-  /** The chores' timers are below zero, those of the client are not. */
+  /** Negative timer numbers belong to the periodic tasks, and the other numbers to the client. */
   onTimer(timer: number): void {
     if (timer >= 0) this.#client.onTimer(timer);
     else this.#run(this.#chores[-1 - timer]);
   }
 
-  /** Threads have joined or exited: the monitor looks immediately. */
+  /** Called when threads have joined or exited. Runs the monitor immediately. */
   onMembership(): void {
     this.#client.onMembership();
     this.#run(this.#chores[0]);
   }
 
-  /** A log that has needed a checkpoint is busy enough to prepare for a failover. */
+  /**
+   * Checkpoints the streams. After the first checkpoint, the log is busy enough to warm up for a failover.
+   */
   *#checkpoint(): Procedure<void> {
     yield* checkpointStreams(this.#client);
     if (this.#isScanWarm || this.#client.memory.sequencer.checkpointPosition() === 0) return;
@@ -121,7 +123,7 @@ export class Housekeeper implements Actor {
     this.#client.run(chore.round(), {
       done: ended,
       failed: (error) => {
-        // The log cannot do it now (it is full, or others are faster): another round follows.
+        // The task cannot be done now, because the log is full or another thread won a race. It is retried.
         if (!(error instanceof TangoError)) throw error;
         ended();
       },

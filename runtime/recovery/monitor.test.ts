@@ -1,4 +1,4 @@
-/** The monitor on real threads: what is dead or stalled is noticed, and the log goes on without it. */
+/** Tests the monitor on real threads: it detects dead and stalled threads, and the log keeps working. */
 import { extname } from 'node:path';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
@@ -34,7 +34,7 @@ async function append(tango: Tango, text: string): Promise<number> {
   return within(DEADLINE_MS, text, tango.log.append(Buffer.from(text), { streams: [1] }));
 }
 
-/** Every entry of the stream, in order. */
+/** Returns the text of every entry in stream 1, in order. */
 function played(tango: Tango): string[] {
   const cursor = tango.log.stream(1);
   cursor.syncSync();
@@ -48,7 +48,7 @@ monitor.after.each(async () => {
 });
 
 for (const what of someOf(['unit', 'sequencer', 'housekeeper'] as const, 1)) {
-  inLongRun(monitor)(`goes on without a stalled ${what}, and has its thread replaced`, async () => {
+  inLongRun(monitor)(`continues without a stalled ${what}, and replaces its thread`, async () => {
     const tango = await openLog(3);
     const memory = new LogMemory(tango.handle.buffers);
     await append(tango, 'before');
@@ -57,7 +57,7 @@ for (const what of someOf(['unit', 'sequencer', 'housekeeper'] as const, 1)) {
     const stalled = tango.stall(what === 'unit' ? head : what, 60_000);
     await append(tango, 'meanwhile');
     await within(DEADLINE_MS, 'the stalled thread is ended', stalled);
-    await until('threads have come and gone', () => memory.threads.membershipVersion() > before);
+    await until('the membership has changed', () => memory.threads.membershipVersion() > before);
     await append(tango, 'after');
     assert.equal(played(tango), ['before', 'meanwhile', 'after']);
     if (what === 'unit')
@@ -65,52 +65,58 @@ for (const what of someOf(['unit', 'sequencer', 'housekeeper'] as const, 1)) {
   });
 }
 
-monitor('notices a death while the owner blocks, and replaces the thread afterwards', async () => {
-  const tango = await openLog(2);
-  const memory = new LogMemory(tango.handle.buffers);
-  await append(tango, 'before');
-  const killed = tango.kill('sequencer');
-  // This thread's event loop does not turn before the append has returned.
-  for (let i = 0; i < 50; i++) tango.log.appendSync(Buffer.from(`sync ${i}`), { streams: [1] });
-  await killed;
-  assert.ok(tango.log.projection().epoch > 1);
-  assert.is(played(tango).length, 51);
-  const threads = [...Array(memory.sizes.actorThreads).keys()];
-  await until('every actor thread lives', () =>
-    threads.every((thread) => memory.threads.state(thread) === ThreadState.ALIVE),
-  );
-});
+monitor(
+  'detects an exit while the owner is blocked, and replaces the thread afterwards',
+  async () => {
+    const tango = await openLog(2);
+    const memory = new LogMemory(tango.handle.buffers);
+    await append(tango, 'before');
+    const killed = tango.kill('sequencer');
+    // This thread's event loop does not run until all of these appends have returned.
+    for (let i = 0; i < 50; i++) tango.log.appendSync(Buffer.from(`sync ${i}`), { streams: [1] });
+    await killed;
+    assert.ok(tango.log.projection().epoch > 1);
+    assert.is(played(tango).length, 51);
+    const threads = [...Array(memory.sizes.actorThreads).keys()];
+    await until('every actor thread is alive', () =>
+      threads.every((thread) => memory.threads.state(thread) === ThreadState.ALIVE),
+    );
+  },
+);
 
-monitor('is told of every actor thread BEFORE that is taken for ready', async () => {
-  const sizes = checkOpenOptions({ actorThreads: 2, logBytes: 4 * MIB });
-  const buffers = allocateLog(sizes);
-  const memory = new LogMemory(buffers);
-  const { threads } = memory;
-  assert.is(threads.claim(0, 1), 0);
-  const { port1, port2 } = new MessageChannel();
-  const watch = newAddress();
-  const workerData = { buffers, thread: 0, control: port2, times: DEFAULT_TIMES, watch };
-  const worker = new Worker(LOG_WORKER, { workerData, transferList: [port2] });
-  const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
-  try {
-    const control = connectControl<ActorThreadControl>(port1, 'actors 0', exited);
-    let isReady = false;
-    const ready = control.ready().then(() => {
-      isReady = true;
-    });
-    // One port keeps the order: it would be ready by now.
-    await within(DEADLINE_MS, 'a thread that serves', control.stats());
-    assert.not(isReady, 'no monitor listens yet');
-    void watchThreads(monitorPlace(memory, watch));
-    await within(DEADLINE_MS, 'the ready thread', ready);
-  } finally {
-    await worker.terminate();
-    port1.close();
-  }
-  await until('its death is known', () => threads.state(0) === ThreadState.EXITED);
-});
+monitor(
+  'an actor thread registers with the monitor BEFORE it reports that it is ready',
+  async () => {
+    const sizes = checkOpenOptions({ actorThreads: 2, logBytes: 4 * MIB });
+    const buffers = allocateLog(sizes);
+    const memory = new LogMemory(buffers);
+    const { threads } = memory;
+    assert.is(threads.claim(0, 1), 0);
+    const { port1, port2 } = new MessageChannel();
+    const watch = newAddress();
+    const workerData = { buffers, thread: 0, control: port2, times: DEFAULT_TIMES, watch };
+    const worker = new Worker(LOG_WORKER, { workerData, transferList: [port2] });
+    const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
+    try {
+      const control = connectControl<ActorThreadControl>(port1, 'actors 0', exited);
+      let isReady = false;
+      const ready = control.ready().then(() => {
+        isReady = true;
+      });
+      // Replies on one port arrive in order, so a reply to ready() would arrive before this reply.
+      await within(DEADLINE_MS, 'a thread that serves', control.stats());
+      assert.not(isReady, 'no monitor listens yet');
+      void watchThreads(monitorPlace(memory, watch));
+      await within(DEADLINE_MS, 'the ready thread', ready);
+    } finally {
+      await worker.terminate();
+      port1.close();
+    }
+    await until('the exit is detected', () => threads.state(0) === ThreadState.EXITED);
+  },
+);
 
-monitor('refuses to kill or stall what is not there', async () => {
+monitor('rejects kill and stall for a component that does not exist', async () => {
   const tango = await openLog(1);
   const code = async (promise: Promise<unknown>): Promise<string> =>
     promise.then(

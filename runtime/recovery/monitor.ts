@@ -1,4 +1,7 @@
-/** Finds dead threads by the thread table, stalled ones by their heartbeat, and reconfigures without them. */
+/**
+ * Detects dead threads from the thread table, and stalled threads from their heartbeats. It then
+ * reconfigures the log without them.
+ */
 import { outsideThread } from '../../actors/placement.ts';
 import { actorStalls, type Stalls } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
@@ -13,7 +16,7 @@ const PING_MS = 250;
 interface MonitorOptions {
   readonly client: LogAccess;
   readonly thread: ThreadIndex;
-  /** Called for a thread that is presumed dead and should be ended. */
+  /** Called for a thread that is presumed dead and should be terminated. */
   readonly onStalled: (thread: ThreadIndex, incarnation: number) => void;
 }
 
@@ -21,7 +24,7 @@ export class Monitor {
   readonly #options: MonitorOptions;
   readonly #stalls: Stalls;
   #pingedMs = Number.NEGATIVE_INFINITY;
-  /** The epoch that was seen sealed, and since when. */
+  /** The last epoch that was found sealed, and the time at which that was first observed. */
   #sealedEpoch = 0;
   #sealedMs = 0;
 
@@ -30,7 +33,7 @@ export class Monitor {
     this.#stalls = actorStalls(options.client.memory.threads);
   }
 
-  /** One look at everything; reconfigures if need be. */
+  /** Checks all actor threads once, and reconfigures the log if necessary. */
   *round(): Procedure<void> {
     const { client } = this.#options;
     this.#ping();
@@ -45,7 +48,7 @@ export class Monitor {
     this.#pingedMs = now;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
-      // A slow disk is no dead thread.
+      // Skip the backend thread: a slow disk would make it look stalled.
       if (thread === outsideThread(sizes)) continue;
       if (thread !== own && threads.state(thread) === ThreadState.ALIVE) this.#lookAt(thread);
       else client.suspects.delete(thread);
@@ -62,7 +65,7 @@ export class Monitor {
     onStalled(thread, incarnation);
   }
 
-  /** A reconfiguration that takes this long has been abandoned by the thread that began it. */
+  /** Returns whether the log has been sealed for so long that the reconfiguration must be abandoned. */
   #isSealedForLong(): boolean {
     const { client } = this.#options;
     if (!isSealed(client)) return false;

@@ -1,10 +1,11 @@
 /**
- * Rebuilds a unit in the background (protocol.md#full-copy): copies what a chain that lost a replica holds to
- * the unit that has taken its place for later positions, every address of it: values, junk and trims; holes
- * are decided on the way. Then the unit joins the chain at its end.
+ * Rebuilds a replica in the background (protocol.md#full-copy). When a chain loses a replica, a spare
+ * replaces it for later positions. The rebuild copies every earlier address of the chain to that spare,
+ * whether it holds an entry, junk or a trim, and fills any holes. The spare then joins the end of the
+ * chain.
  *
- * The positions lie below the split, in a sealed past: once decided they can only be trimmed, and a trimmer
- * informs the copy, too. So the copy is complete once each address has been visited, and joining needs no
+ * These positions are in a sealed range. Once they are decided, only a trim can change them, and a trim
+ * also updates the spare. So the copy is complete once each address has been visited, and joining needs no
  * seal.
  */
 import { unitActor } from '../../actors/actor-ids.ts';
@@ -19,17 +20,18 @@ import type { Position } from '../log/log-entry.ts';
 import { call, type Procedure, pause } from '../log/procedure.ts';
 import { reconfigure } from './reconfigure.ts';
 
-/** Addresses visited before other work of this thread, and of this core, gets a turn. */
+/** The number of addresses to copy before yielding to other work. */
 const ADDRESSES_PER_TURN = 512;
 const RETRY_PAUSE_MS = 1;
 
-/** Copies what is owed first, and lets the unit join. False: nothing is owed. */
+/** Performs the first pending rebuild, and adds the unit to its chain. Returns false if none is pending. */
 export function* rebuildOne(client: LogAccess): Procedure<boolean> {
   client.refreshProjection();
   const owed = rebuildOf(client.map.projection);
   if (owed === undefined) return false;
   if (yield* copyAll(client, owed)) {
-    // A reconfiguration in between may have changed what is owed: then it is looked at anew.
+    // Join only if the same rebuild is still pending. A reconfiguration may have changed it during the
+    // copy.
     yield* reconfigure(client, ({ map }) => {
       const now = rebuildOf(map.projection);
       return now !== undefined && isSame(now, owed) ? { joined: now } : undefined;
@@ -42,7 +44,7 @@ function isSame(a: Rebuild, b: Rebuild): boolean {
   return a.unit === b.unit && a.source === b.source && a.from === b.from && a.to === b.to;
 }
 
-/** False when it is not owed any more. */
+/** Copies every address. Returns false if the rebuild is no longer needed. */
 function* copyAll(client: LogAccess, owed: Rebuild): Procedure<boolean> {
   const { memory } = client;
   const source = memory.unit(owed.source).slots;
@@ -50,7 +52,7 @@ function* copyAll(client: LogAccess, owed: Rebuild): Procedure<boolean> {
   for (let address = owed.from; address < owed.to; address++) {
     if ((address - owed.from) % ADDRESSES_PER_TURN === 0) {
       yield* pause(0);
-      // What is trimmed below needs no visit.
+      // Apply the source's prefix trim to the target, so that trimmed addresses can be skipped.
       yield* passTrim(client, owed, source.watermark());
     }
     address = Math.max(address, Math.min(target.watermark(), owed.to));
@@ -62,14 +64,14 @@ function* copyAll(client: LogAccess, owed: Rebuild): Procedure<boolean> {
   return stillOwed(client, owed) !== undefined;
 }
 
-/** The same as the latest projection has it: ranges may have another number there. */
+/** Returns the rebuild with its range index in the latest projection, or undefined if it is not pending. */
 function stillOwed(client: LogAccess, owed: Rebuild): Rebuild | undefined {
   if (!client.isCurrent) client.refreshProjection();
   const now = rebuildOf(client.map.projection);
   return now !== undefined && isSame(now, owed) ? now : undefined;
 }
 
-/** A prefix trim that was over before the unit came. */
+/** Raises the target's watermark for a prefix trim that completed before the target was added. */
 function* passTrim(client: LogAccess, owed: Rebuild, watermark: number): Procedure<void> {
   const { slots } = client.memory.unit(owed.unit);
   const position = Math.min(watermark, owed.to);
@@ -81,16 +83,16 @@ function request(client: LogAccess, owed: Rebuild) {
   return { oneSided: true, to: unitActor(owed.unit), epoch: client.map.epoch } as const;
 }
 
-/** Makes the target's address what the source's is; false: not now. */
+/** Copies one address from the source to the target. Returns false if the caller must retry. */
 function* copyAddress(client: LogAccess, owed: Rebuild, address: number): Procedure<boolean> {
   const { memory } = client;
   const there = memory.unit(owed.source).slots.look(address);
   const { slots } = memory.unit(owed.unit);
-  // A seal or a wipe that came before this flight is seen here; one after it waits.
+  // This check sees any seal or wipe from before this flight. A later one waits for the flight to end.
   const now = stillOwed(client, owed);
   if (now === undefined) return false;
-  // Every attempt takes bytes that only a trim gives back. So there is none while it would be refused,
-  // or where an unfinished rebuild has already copied.
+  // Every attempt to copy uses bytes that only a trim frees. So make no attempt while the target is sealed,
+  // or if an interrupted rebuild has already copied the address.
   if (slots.sealedEpoch() >= client.map.epoch) return false;
   if (there === SlotOutcome.WRITTEN && slots.look(address) !== SlotOutcome.UNWRITTEN) return true;
   switch (there) {
@@ -112,28 +114,28 @@ function isDeleted(outcome: number): boolean {
   return outcome === SlotOutcome.JUNK || outcome === SlotOutcome.TRIMMED;
 }
 
-/** Takes a position that is not used: one less of the range lies above the tail. */
+/** Takes a token without writing it, which advances the tail by one towards the end of the range. */
 function* takeToken({ map }: LogAccess): Procedure<void> {
   const { sequencer, epoch } = map;
   yield* call({ oneSided: true, to: sequencer, type: MessageType.SEQUENCER_NEXT, epoch });
 }
 
-/** `owed`: of the client's projection. */
+/** Converts an address to a log position. `owed` must come from the client's current projection. */
 function positionOf({ map }: LogAccess, owed: Rebuild, address: number): Position {
   const { from, extents } = map.projection.ranges[owed.range];
   return from + (address - owed.from) * extents.length + owed.extent;
 }
 
-/** A hole is filled on the chain, and visited again. */
+/** Fills a hole in the source chain. Always returns false, so that the address is visited again. */
 function* decide(client: LogAccess, owed: Rebuild, address: number): Procedure<boolean> {
   const position = positionOf(client, owed, address);
   try {
-    // A range ends with a row, which may lie above the tail: that position was not granted yet.
+    // A range ends with a whole row of positions, so its last positions may not have been granted yet.
     const { sequencer } = client.map;
     const isGranted = sequencer === NO_SEQUENCER || position < client.tail();
     yield* isGranted ? fillPosition(client, position) : takeToken(client);
   } catch (error) {
-    // Only a trim helps a full unit, so the rebuild ends, and the housekeeper tries again later.
+    // Only a trim can help a full unit, so the rebuild stops, and the housekeeper retries later.
     if (!(error instanceof TangoError) || error.code === 'ERR_LOG_FULL') throw error;
   }
   return false;

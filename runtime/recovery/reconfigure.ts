@@ -1,11 +1,12 @@
 /**
- * Reconfiguration (protocol.md#reconfigure): seal what changes, wait until no thread is in flight under the
- * old epoch, propose the next projection. Any thread may do it, at any time, any number at once; the first
- * proposal for an epoch wins, and the others begin anew from it.
+ * Reconfiguration (protocol.md#reconfigure) has three steps: seal the components that change, wait until no
+ * thread is in flight under the old epoch, and propose the next projection. Any number of threads may do
+ * this at any time. The first proposal for an epoch wins, and the other threads start again from that
+ * projection.
  *
- * The caller does everything itself, on shared memory, so no other thread needs to be alive. Dying at any
- * point is harmless: a seal without a successor is rolled forward by any thread that meets it, a claimed
- * spare is claimed again and wiped again.
+ * The caller performs every step itself on shared memory, so no other thread has to be alive. The caller
+ * may die at any point: any thread that finds a seal without a next projection finishes the
+ * reconfiguration, and a spare that the caller had claimed is claimed and wiped again.
  */
 import { homeIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
@@ -32,27 +33,33 @@ import { pickHome } from './homes.ts';
 import { buildSequencer } from './sequencer-build.ts';
 import { claimSpares, type Spare, wipeSpare } from './spares.ts';
 
-/** What a reconfiguration is to change; nothing: roll a seal forward (a clone). */
+/** What a reconfiguration changes. An empty object only rolls a seal forward, by cloning the projection. */
 export interface Change {
+  /** The units to remove from every chain. */
   readonly lost?: ReadonlySet<UnitId>;
-  /** Units whose thread has exited and whose memory goes on with another thread. */
+  /** The units whose thread has exited, and which move to another thread with their memory intact. */
   readonly revived?: ReadonlySet<UnitId>;
-  /** Fills up short chains of the active range with spares. */
+  /** Whether to add spares to the chains of the active range that have too few replicas. */
   readonly refill?: boolean;
+  /** The number of units to add. */
   readonly add?: number;
+  /** A completed rebuild, whose unit joins its chain. */
   readonly joined?: Rebuild;
   readonly sequencer?: 'replace' | 'none';
-  /** Requested by an application, not needed for a repair. */
+  /** Set if the application requested the change, as opposed to a repair. */
   readonly asked?: true;
 }
 
-/** What to change now, if anything is left to change; called for each attempt. */
+/** Returns the change that is still needed, or undefined if there is none. It is called for each attempt. */
 export type Plan = (client: LogAccess) => Change | undefined;
 
-/** The loser of the race for an epoch waits for up to this long before it starts over. */
+/** A thread that loses the race for an epoch waits for a random time up to this long before it retries. */
 const BACK_OFF_MS = 1;
 
-/** Returns the projection in which `plan` holds. ERR_TIMEOUT: others were faster. ERR_LOG_FULL. */
+/**
+ * Reconfigures the log according to `plan`, and returns the resulting projection. Throws ERR_TIMEOUT if
+ * other threads keep winning the race, and ERR_LOG_FULL if there are no spares or no epochs left.
+ */
 export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projection> {
   const deadline = new Deadline(client);
   for (;;) {
@@ -63,24 +70,25 @@ export function* reconfigure(client: LogAccess, plan: Plan): Procedure<Projectio
       if (change.joined === undefined) client.counters.reconfigurations++;
       break;
     }
-    if (deadline.passed) throw lateError('a reconfiguration', 'others kept being faster');
+    if (deadline.passed)
+      throw lateError('a reconfiguration', 'other threads kept reconfiguring first');
     yield* pause(BACK_OFF_MS * client.context.random());
   }
   yield* buildSequencer(client, deadline);
   return client.map.projection;
 }
 
-/** True when this attempt's projection was installed. */
+/** Makes one attempt. Returns true if its projection was installed. */
 function* attempt(client: LogAccess, change: Change, deadline: Deadline): Procedure<boolean> {
   const { map, memory, incarnation } = client;
   const spares = claimSpares(client, sparesWanted(client, change));
   try {
-    // Before anything is sealed: a refused change leaves the log as it is.
+    // Check BEFORE sealing anything, so that a rejected change leaves the log as it is.
     if (client.map !== map) return false;
     checkRoom(client, change, spares.length);
     yield* seal(client, map, change);
     if (!(yield* drained(client, map, deadline))) return false;
-    // From here to the proposal nothing is awaited: one flight.
+    // Nothing yields from here to the proposal, so all of it happens in one flight.
     breakDeadLock(client, change);
     const { projection, taken } = nextProjection(client, map, change, spares);
     const named = withoutTrimmed(client, withSequencerOf(projection, change));
@@ -99,7 +107,10 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
   }
 }
 
-/** Only the lock's owner takes the sequencer away: a move to a cluster keeps others from appending by it. */
+/**
+ * Proposes the next projection. Removing the sequencer requires the sequencer's lock, because a migration
+ * holds that lock to stop other threads from appending.
+ */
 function propose({ memory, incarnation }: LogAccess, next: Projection, { sequencer }: Change) {
   if (sequencer !== 'none') return memory.layoutStore.propose(next);
   if (!memory.sequencer.tryLock(incarnation)) return 'locked';
@@ -108,10 +119,14 @@ function propose({ memory, incarnation }: LogAccess, next: Projection, { sequenc
   return outcome;
 }
 
-/** The last epochs are for repairs alone: a log that cannot change its projection is lost with a thread. */
+/**
+ * Throws ERR_LOG_FULL if there are too few spares, or too few epochs left for a requested change. The last
+ * epochs are reserved for repairs: a log that cannot be reconfigured would not survive the exit of a
+ * thread.
+ */
 function checkRoom({ map, memory }: LogAccess, change: Change, spares: number): void {
   if (change.add !== undefined && spares < change.add) {
-    const text = `no memory is left for further storage units: add=${change.add}, spare=${spares}`;
+    const text = `there are not enough spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
   if (change.asked && memory.layoutStore.isNearlyFull()) {
@@ -129,21 +144,21 @@ function sparesWanted({ map, memory }: LogAccess, change: Change): number {
   return add + (refill || lost !== undefined ? short + (lost?.size ?? 0) : 0);
 }
 
-/** Seals in the current epoch whatever hands out, or decides, what changes. */
+/** Seals the current epoch in the units that the change affects, and in the sequencer if it is affected. */
 function* seal(client: LogAccess, map: ProjectionMap, change: Change): Procedure<void> {
   const { epoch } = map;
   const oneSided = true;
   for (const unit of unitsToSeal(client, map, change)) {
     yield* call({ oneSided, to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
   }
-  // Added units take positions that were never granted: then the sequencer alone is sealed.
+  // New units get only positions that were never granted, so adding units seals only the sequencer.
   if (change.sequencer === undefined && change.add === undefined) return;
   const value = change.sequencer === 'replace' ? REPLACED : 0;
   const to = sequencerActor(0);
   yield* call({ oneSided, to, type: MessageType.SEQUENCER_SEAL, epoch, value });
 }
 
-/** Units with a position that is mapped elsewhere in the next epoch, heads above all. */
+/** Returns the units to seal: the revived units, and every chain whose positions the change may remap. */
 function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change): Set<UnitId> {
   const { lost, revived, refill, add, joined: rebuilt, sequencer } = change;
   const isLost = (unit: UnitId): boolean => lost?.has(unit) === true;
@@ -158,22 +173,26 @@ function unitsToSeal({ memory }: LogAccess, map: ProjectionMap, change: Change):
   return new Set([...(revived ?? []), ...changing.flat()]);
 }
 
-/** Waits until every thread that was in flight has left; false when another projection has come. */
+/** Waits until every flight in progress has ended. Returns false if another projection is installed. */
 function* drained(client: LogAccess, map: ProjectionMap, deadline: Deadline): Procedure<boolean> {
   const quiescence = new Quiescence(client.memory.threads);
   quiescence.begin();
-  // This thread is in flight itself: it leaves with the pause.
+  // This thread is in flight too. The pause ends its flight.
   yield* pause(0);
-  // Flights take microseconds, unless a thread has to wait for a core, or its death was not noticed yet.
+  // A flight takes microseconds, unless its thread is waiting for a core or has died unnoticed.
   for (let pauseMs = DRAIN_CHECK_MS; !quiescence.passed() && client.isCurrent; ) {
-    if (deadline.passed) throw lateError('a reconfiguration', 'a thread stays in flight');
+    if (deadline.passed)
+      throw lateError('a reconfiguration', 'a thread has not finished its current step');
     yield* pause(pauseMs);
     pauseMs = Math.min(2 * pauseMs, DRAIN_CHECK_MS_MAX);
   }
   return client.map === map && client.isCurrent;
 }
 
-/** For a thread that died inside: all is sealed and drained, and the next sequencer is built. */
+/**
+ * Breaks the sequencer's lock if its holder has died. This is safe because the log is sealed and drained,
+ * and the next sequencer's state is rebuilt from the log.
+ */
 function breakDeadLock(client: LogAccess, change: Change): void {
   const { sequencer } = client.memory;
   const owner = sequencer.lockOwner();
@@ -205,7 +224,7 @@ function nextProjection(
   if (change.add === undefined) return unchanged(current);
   const chains: UnitId[][] = [];
   for (let i = 0; i < change.add; i += replicas) chains.push(units.slice(i, i + replicas));
-  // A sequencer that is not built yet may not know what is written.
+  // Also check the units, because a sequencer that is not built yet may not know what has been written.
   const at = Math.max(tailOf(memory, map), slowTailOf(memory, map));
   return { projection: grown(current, chains, at), taken: units.slice(0, change.add) };
 }
@@ -214,19 +233,21 @@ function unchanged(current: Projection): { projection: Projection; taken: readon
   return { projection: cloned(current), taken: [] };
 }
 
-/** Names the next sequencer, under an id that the one before does not have. */
+/** Sets the projection's sequencer. A new sequencer gets a different id from its predecessor. */
 function withSequencerOf(projection: Projection, change: Change): Projection {
   if (change.sequencer === undefined) return projection;
   const isNone = change.sequencer === 'none';
   return withSequencer(projection, isNone ? NO_SEQUENCER : sequencerActor(projection.epoch));
 }
 
-/** Keeps projections short: units that hold no position that is still in memory become free. */
+/** Drops the ranges that are no longer in memory. This keeps projections short, and frees their units. */
 function withoutTrimmed({ memory }: LogAccess, projection: Projection): Projection {
   return { ...projection, ranges: forgetRanges(projection.ranges, memory.sequencer.memoryMark()) };
 }
 
-/** BEFORE the projection that sends all threads there. */
+/**
+ * Assigns host threads to new and revived actors. Call it BEFORE installing the projection that uses them.
+ */
 function moveHomes(client: LogAccess, next: Projection, change: Change, taken: readonly UnitId[]) {
   const moving = new Set<UnitId>([...taken, ...(change.revived ?? [])]);
   for (const unit of moving) {

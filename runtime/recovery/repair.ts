@@ -1,4 +1,4 @@
-/** Finds out what is wrong with the log, and repairs it: the monitor at once, clients after a while. */
+/** Diagnoses and repairs the log. The monitor does so at once, and any other client after `takeoverMs`. */
 import { homeIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -10,12 +10,12 @@ import { type Change, reconfigure } from './reconfigure.ts';
 
 type IsDead = (actor: ActorId) => boolean;
 
-/** Repairs all that is wrong, a seal without a successor included. Returns when nothing is. */
+/** Repairs every fault that diagnose() finds, and finishes any abandoned reconfiguration. */
 export function* repair(client: LogAccess): Procedure<void> {
   yield* reconfigure(client, (one) => diagnose(one) ?? (isSealed(one) ? {} : undefined));
 }
 
-/** What the deaths so far make necessary; undefined: nothing. */
+/** Returns the change that dead threads and lost units require, or undefined if none is needed. */
 export function diagnose(client: LogAccess): Change | undefined {
   const { memory, suspects } = client;
   const isDead: IsDead = (actor) => {
@@ -32,7 +32,10 @@ export function diagnose(client: LogAccess): Change | undefined {
   };
 }
 
-/** A unit whose chains have no other replica is revived: a death does not harm memory that is not lost. */
+/**
+ * Divides the failed units into lost and revived. A unit is revived if a chain has no other working
+ * replica: its memory is intact although its thread has died, so another thread can host it.
+ */
 function lostUnits({ map, memory }: LogAccess, isDead: IsDead) {
   const lost = new Set<UnitId>();
   const revived = new Set<UnitId>();
@@ -45,7 +48,7 @@ function lostUnits({ map, memory }: LogAccess, isDead: IsDead) {
     }
   }
   for (const unit of [...dead, ...gone]) if (!revived.has(unit)) lost.add(unit);
-  // Without a thread to move to they stay where they are until there is one.
+  // If no thread can host the revived units, they stay where they are until one has started.
   return { lost, revived: hasThreads(memory) ? revived : new Set<UnitId>() };
 }
 
@@ -54,12 +57,12 @@ function isSequencerLost({ map, memory, membership }: LogAccess, isDead: IsDead)
   const { sequencer } = memory;
   const owner = sequencer.lockOwner();
   if (owner !== 0 && !membership.lives(owner)) return true;
-  // Sealed in order to be replaced, by a thread that never named the next one.
+  // A thread sealed the sequencer to replace it, but never installed the next projection.
   if (sequencer.requiredBuild() > map.projection.sequencerSince) return true;
   return isDead(map.sequencer) && hasThreads(memory);
 }
 
-/** Whether something of the current epoch is sealed: a reconfiguration is under way, or died. */
+/** Returns whether the current epoch is sealed anywhere: a reconfiguration is in progress or abandoned. */
 export function isSealed({ map, memory }: Pick<LogAccess, 'map' | 'memory'>): boolean {
   const { epoch, sequencer } = map;
   if (sequencer !== NO_SEQUENCER && memory.sequencer.sealedEpoch() >= epoch) return true;

@@ -1,4 +1,7 @@
-/** After a loss: actors move to idle threads, short chains get a spare, and spares a copy of the past. */
+/**
+ * Restores full redundancy after a failure: moves actors to idle threads, adds spares to short chains, and
+ * copies the earlier entries to those spares.
+ */
 import { homeIndexOf } from '../../actors/actor-ids.ts';
 import { outsideThread } from '../../actors/placement.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -22,14 +25,17 @@ export function* restore(client: LogAccess): Procedure<void> {
 }
 
 function canRefill(client: LogAccess): boolean {
-  // A refill seals the log, which would keep the journal from writing its end.
+  // A refill seals the log, which would prevent the journal from writing the last entries during close().
   if (client.memory.threads.closed()) return false;
   const { replicas } = client.memory.sizes;
   const isShort = client.map.active.extents.some(({ chain }) => chain.length < replicas);
   return isShort && hasSpare(client);
 }
 
-/** Frees the housekeeper's thread. Two threads may serve an actor at once, so an old look does no harm. */
+/**
+ * Moves actors from the housekeeper's thread to idle threads. It is safe to act on stale information,
+ * because two threads may host an actor at the same time.
+ */
 function moveIn({ memory, map, suspects }: LogAccess): void {
   const last = memory.sizes.actorThreads - 1;
   const guests = actorsAt(memory, map, last);

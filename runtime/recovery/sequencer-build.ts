@@ -1,14 +1,15 @@
 /**
- * Building the state of a new sequencer (protocol.md#sequencer-build), once its projection is installed:
+ * Builds the state of a new sequencer once its projection is installed (protocol.md#sequencer-build):
  *
- *   1. the tail: one past the highest position written anywhere in the active range, heads included
- *   2. every position below it is decided, so that nothing can appear behind the scan
- *   3. a scan from the tail down to the last checkpoint of the stream state in the log collects each
- *      stream's last K positions
- *   4. lock, install, serve
+ *   1. Find the tail: one past the highest position written on any replica in the active range.
+ *   2. Decide every position below the tail, so that no entry can appear behind the scan.
+ *   3. Scan from the tail down to the last checkpoint of the stream state, and collect the last K
+ *      positions of each stream.
+ *   4. Take the sequencer's lock, install the state, and start serving.
  *
- * Any thread may build, several at once: steps 1 to 3 change nothing but holes, the first to lock in step 4
- * installs, and the others find it built. Dying before that leaves work for the next.
+ * Several threads may build at once. Steps 1 to 3 change nothing but holes. The first thread to take the
+ * lock installs its state, and the others find the sequencer built. If a thread dies earlier, another
+ * starts again.
  */
 import { slowTailOf } from '../../actors/log-memory.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
@@ -25,11 +26,11 @@ import { decidedRunEnd } from '../log/read.ts';
 
 const LOCKED_PAUSE_MS = 0.05;
 
-/** Builds the sequencer of the current projection unless that is done; returns once it is. */
+/** Builds the sequencer of the current projection. Returns at once if it is already built. */
 export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedure<void> {
   const { sequencer } = client.memory;
   while (isOwed(client)) {
-    // The log has moved to a cluster: the caller learns that it is closed.
+    // After a migration the lock is never released. Fail now, and the caller learns that the log is closed.
     const isInVain = sequencer.isLockedForEver();
     if (deadline.passed || isInVain) throw lateError('the sequencer', 'its state is not built yet');
     const since = client.map.projection.sequencerSince;
@@ -46,7 +47,7 @@ function isOwed({ map, memory }: LogAccess): boolean {
   return sequencer !== NO_SEQUENCER && memory.sequencer.builtEpoch() < sequencerSince;
 }
 
-/** Old-epoch writers are refused by now; what they left is completed, or becomes junk. */
+/** Completes or fills every position below `tail`. The seal already rejects writers of the old epoch. */
 function* decideBelow(client: LogAccess, tail: Position): Procedure<void> {
   const { sequencer } = client.memory;
   for (let position = sequencer.decidedMark(); position < tail; position++) {
@@ -56,7 +57,7 @@ function* decideBelow(client: LogAccess, tail: Position): Procedure<void> {
   sequencer.raiseDecidedMark(tail);
 }
 
-/** What is lost counts as decided: no thread will ever write it. */
+/** Fills a position. A lost position counts as decided, because no thread will ever write it. */
 function* decide(client: LogAccess, position: Position): Procedure<void> {
   try {
     yield* fillPosition(client, position);
@@ -65,11 +66,13 @@ function* decide(client: LogAccess, position: Position): Procedure<void> {
   }
 }
 
-/** In one flight: a later seal of this epoch waits for it. False: try again. */
+/**
+ * Installs the state in one flight, which any later seal waits for. Returns false if the caller must retry.
+ */
 function install(client: LogAccess, tail: Position, state: StreamState): boolean {
   const { sequencer } = client.memory;
   const { sequencerSince } = client.map.projection;
-  // This one was sealed to name the next; a seal for growth leaves it in its place.
+  // This sequencer has been sealed for replacement. (A seal for adding units leaves it in place.)
   if (sequencer.requiredBuild() > sequencerSince) return false;
   if (!sequencer.tryLock(client.incarnation)) return false;
   if (sequencer.builtEpoch() < sequencerSince) {
@@ -86,17 +89,20 @@ function install(client: LogAccess, tail: Position, state: StreamState): boolean
   return true;
 }
 
-/** Positions looked at before other work of this thread gets a turn. */
+/** The number of positions to scan before yielding to other work. */
 const POSITIONS_PER_TURN = 4096;
 
 interface StreamState {
   /** The last K positions of each stream, latest first. */
   readonly streams: ReadonlyMap<StreamId, number[]>;
-  /** Entries below it were trimmed: streams may have had some that the state does not know. */
+  /** The trim mark. Streams may have had entries below it that the state does not list. */
   readonly historyStart: Position;
 }
 
-/** The streams' last K positions: scans down to the last whole checkpoint's base, or the trimmed prefix. */
+/**
+ * Finds the last K positions of each stream. Scans down to the base of the last complete checkpoint, or to
+ * the trim mark.
+ */
 function* scanStreams(client: LogAccess, tail: Position): Procedure<StreamState> {
   const scan = new Scan(client);
   for (let position = tail - 1; position >= scan.end; position--) {
@@ -118,15 +124,16 @@ export function warmUpScan(client: LogAccess): void {
   scan.state();
 }
 
+/** Collects the last K positions of each stream from entries that are read in descending order. */
 class Scan {
   readonly #client: LogAccess;
   readonly #k: number;
   readonly #streams = new Map<StreamId, number[]>();
-  /** Parts met so far, by the base of their checkpoint. */
+  /** The checkpoint parts found so far, by the base of their checkpoint. */
   readonly #parts = new Map<Position, CheckpointPart[]>();
   readonly #historyStart: Position;
   #checkpoint: readonly CheckpointPart[] | undefined;
-  /** The lowest position that has to be looked at, as far as is known. */
+  /** The lowest position that the scan must read. It rises when a complete checkpoint is found. */
   end: Position;
 
   constructor(client: LogAccess) {
@@ -149,7 +156,7 @@ class Scan {
       const streams = found ? reader.streams() : [];
       const payload = found && reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
       const whole = found && reader.confirm(address);
-      // AFTER the look: the position may have been evicted meanwhile.
+      // Check again AFTER the read, because the position may have been evicted in the meantime.
       if (!whole && this.#client.isEvicted(position)) continue;
       if (this.#client.isCurrent) {
         if (whole) this.#take(position, streams, payload);
@@ -161,7 +168,7 @@ class Scan {
 
   #lookInFile(position: Position): void {
     const { file } = this.#client.memory;
-    // Backpointers may lead to an entry that was trimmed, so trims need not be looked up.
+    // Backpointers may point to trimmed entries, so there is no need to look up trims.
     if (file?.at(position, true) !== 'entry') return;
     const { reader } = file;
     const payload = reader.kind === EntryKind.SYSTEM ? reader.copyPayload() : undefined;
@@ -171,8 +178,9 @@ class Scan {
   state(): StreamState {
     for (const { records } of this.#checkpoint ?? []) {
       for (const { stream, positions } of records) {
-        // What the record has at or above its base may be junk, which no scan finds: it has its place
-        // all the same, or the record would be short, and a short one means that there is no more.
+        // Merge all of the record's positions, even at or above its base. They may be junk, which the scan
+        // skips. Dropping them would leave fewer than K, which readers take to mean that the stream has no
+        // more.
         const known = positions.filter((position) => position >= 0);
         if (known.length === 0) continue;
         const all = [...new Set([...(this.#streams.get(stream) ?? []), ...known])];
@@ -180,7 +188,8 @@ class Scan {
       }
     }
     for (const positions of this.#streams.values()) {
-      // Its earlier entries, if there were any, are below the trim: a walk that gets there must know.
+      // Any earlier entries of the stream are trimmed. Point below the trim mark, so that readers detect
+      // that.
       const last = this.#historyStart - 1;
       if (positions.length < this.#k && last >= 0 && positions[positions.length - 1] > last) {
         positions.push(last);
@@ -197,13 +206,13 @@ class Scan {
     }
     if (payload === undefined || this.#checkpoint !== undefined) return;
     const part = decodeCheckpoint(payload, this.#k);
-    // What a checkpoint says of positions after its own was overtaken: the tail has gone back.
+    // Ignore a checkpoint whose base is above its own position: the tail has moved back since it was taken.
     if (part !== undefined && part.base <= position) this.#collect(part);
   }
 
-  /** The first checkpoint that is whole ends the scan at its base. */
+  /** Records a checkpoint part. The first complete checkpoint ends the scan at its base. */
   #collect(part: CheckpointPart): void {
-    // Earlier builds could write an empty one while they opened a store, whatever streams that had.
+    // Ignore an empty checkpoint. Older versions could write one while opening a store that had streams.
     const { sequencer, capabilities } = this.#client.memory;
     const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;

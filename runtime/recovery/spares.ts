@@ -1,4 +1,7 @@
-/** Memory that no projection names. It is wiped for every attempt to use it (protocol.md#fresh-spare). */
+/**
+ * Spare storage units: unit memory that is not in the projection. A spare is wiped before every attempt to
+ * use it (protocol.md#fresh-spare).
+ */
 import { type UnitId, unitId, unitIndex } from '../../actors/actor-ids.ts';
 import type { Projection } from '../../actors/projection.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -6,11 +9,11 @@ import type { LogAccess } from '../log/log-access.ts';
 
 export interface Spare {
   readonly index: number;
-  /** What the unit will be called once it is wiped. */
+  /** The id that the unit will have once it is wiped. */
   readonly unit: UnitId;
 }
 
-/** Claims up to `count` spares for the calling thread; always unclaim them afterwards. */
+/** Claims up to `count` spares for the calling thread. The caller must unclaim them afterwards. */
 export function claimSpares(client: LogAccess, count: number): Spare[] {
   const { memory, incarnation } = client;
   const spares: Spare[] = [];
@@ -20,7 +23,7 @@ export function claimSpares(client: LogAccess, count: number): Spare[] {
     const claimant = unit.claimant();
     if (claimant !== 0 && client.membership.lives(claimant)) continue;
     if (!unit.claim(claimant, incarnation)) continue;
-    // AFTER the claim: the previous claimant may have installed it in between.
+    // Check again AFTER the claim: the previous claimant may have just added the unit to the projection.
     client.refreshProjection();
     if (isNamed(client, index)) unit.unclaim(incarnation);
     else spares.push({ index, unit: unitId(index, unit.tenancy() + 1) });
@@ -40,14 +43,17 @@ function isNamed({ map }: LogAccess, index: number): boolean {
   return map.units().some((unit) => unitIndex(unit) === index);
 }
 
-/** Empties a spare, which no thread in flight can use. It begins at the watermark of its chain. */
+/** Wipes a spare and gives it the watermark of its new chain. No thread in flight can be using the spare. */
 export function wipeSpare({ memory }: LogAccess, spare: Spare, next: Projection): void {
   const { extents } = next.ranges[next.ranges.length - 1];
   const extent = extents.find(({ chain }) => chain.includes(spare.unit));
-  assert(extent !== undefined, 'a spare that is taken is in the active range');
+  assert(extent !== undefined, 'a spare that is used must be in the active range');
   const others = extent.chain.filter((unit) => unit !== spare.unit);
   const survivor = others.find((unit) => memory.unitAt(unitIndex(unit)) === unit);
   const watermark = survivor === undefined ? extent.start : memory.unit(survivor).slots.watermark();
   const tenancy = memory.unit(spare.index).wipe(watermark, next.epoch - 1);
-  assert(unitId(spare.index, tenancy) === spare.unit, 'a claimed memory has one claimant');
+  assert(
+    unitId(spare.index, tenancy) === spare.unit,
+    'a claimed spare must have only one claimant',
+  );
 }

@@ -1,22 +1,25 @@
-/** Writes checkpoints of the stream state into the log, so that a new sequencer scans less of it. */
+/** Writes checkpoints of the sequencer's stream state to the log, so that a new sequencer scans less. */
 import { encodeCheckpoint, type StreamRecord } from '../../actors/stream-checkpoint.ts';
 import { appendSystemEntry } from '../log/append-entry.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 
-/** Positions between two checkpoints, and per stream known: their cost stays a few percent. */
+/**
+ * The minimum number of positions between checkpoints, in total and per known stream. This keeps the cost
+ * of checkpoints at a few percent.
+ */
 const EVERY_POSITIONS = 4096;
 const POSITIONS_PER_STREAM = 4;
-/** The same in bytes, for a log on disk: there a scan reads whole entries. */
+/** The same intervals in bytes. They also apply to a log on disk, where a scan reads whole entries. */
 const [EVERY_BYTES, BYTES_PER_STREAM] = [4 * 2 ** 20, 1024];
-/** Records taken under the sequencer's lock at once: some microseconds. */
+/** The number of stream records to copy each time the sequencer's lock is held, for a few microseconds. */
 const RECORDS_PER_LOCK = 64;
 const LOCKED_PAUSE_MS = 0.05;
 
-/** Appends a checkpoint if enough was appended since the last one; `least`: in positions. */
+/** Appends a checkpoint if one is due. `least` is the minimum number of positions since the last one. */
 export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): Procedure<void> {
   const { sequencer, capabilities, usage } = client.memory;
-  // Its entries would take the positions of others.
+  // In a log in etcd, etcd assigns all positions, so a local entry would displace another entry.
   if (!capabilities.appendsLocally) return;
   const every = Math.max(least, POSITIONS_PER_STREAM * sequencer.streamsKnown);
   const base = sequencer.tail();
@@ -38,7 +41,10 @@ export function* checkpointStreams(client: LogAccess, least = EVERY_POSITIONS): 
   }
 }
 
-/** Undefined when the state is not built yet, as while a store is opened, or was built anew meanwhile. */
+/**
+ * Copies the sequencer's stream records. Returns undefined if its state is not built yet, as while a store
+ * is being opened, or if the state was rebuilt during the copy.
+ */
 function* takeRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> {
   const { sequencer } = client.memory;
   const built = sequencer.builtEpoch();
@@ -47,7 +53,7 @@ function* takeRecords(client: LogAccess): Procedure<StreamRecord[] | undefined> 
   for (;;) {
     if (!sequencer.tryLock(client.incarnation)) {
       const owner = sequencer.lockOwner();
-      // Then the sequencer has failed: its successor's state is not this one.
+      // The lock's holder has died, so the sequencer will be replaced and this state discarded.
       if (owner !== 0 && !client.membership.lives(owner)) return undefined;
       yield* pause(LOCKED_PAUSE_MS);
       continue;

@@ -1,4 +1,7 @@
-/** Only the owner can start and end actor threads: it replaces dead ones, and ends those that stall. */
+/**
+ * Supervises the actor threads from the owner, which alone can start and terminate them. It terminates
+ * stalled threads, and decides when a dead thread may be replaced.
+ */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
 import { CAN_END_THREADS } from '../../common/other-runtimes.ts';
@@ -16,7 +19,7 @@ import { hasThreads } from '../log/membership.ts';
 import { actorsAt } from './homes.ts';
 import { repair } from './repair.ts';
 
-/** What the monitor's thread tells the owner: that another actor thread should be ended. */
+/** The message with which the monitor asks the owner to terminate a stalled actor thread. */
 export interface StalledMessage {
   readonly stalled: number;
   readonly incarnation: number;
@@ -26,12 +29,14 @@ interface ActorThreads {
   kill(thread: ThreadIndex): Promise<void>;
 }
 
-/** Infrequent, so that an idle log costs next to nothing. */
+/**
+ * How often the owner checks the monitor's heartbeat. It is long, so that an idle log costs almost nothing.
+ */
 const PING_MS = 500;
 const LOOK_MS = 2;
-/** The monitor has had its chance by then; it may be the one that died. */
+/** After this long the owner repairs the log itself, since the thread that died may be the monitor's. */
 const OWN_REPAIR_MS = 20;
-/** The longest wait for the successor of a dead sequencer, and the time that clients then get to resume. */
+/** The longest wait for a new sequencer to be built, and the time that clients then get to resume. */
 const BUILD_MS_MAX = 200;
 const REPAIR_MS = 20;
 
@@ -48,7 +53,7 @@ export class Supervision {
 
   begin(system: ActorThreads, link: MailboxLink): void {
     this.#link = link;
-    // A stalled thread that cannot be ended is left to resume.
+    // If the runtime cannot terminate threads, a stalled thread is left to resume by itself.
     if (!CAN_END_THREADS) return;
     this.#system = system;
     const { threads, sizes } = this.#memory;
@@ -67,14 +72,15 @@ export class Supervision {
   }
 
   /**
-   * Settles once no actor is at home on `thread`, or no other thread could take it in, and a little
-   * later: a thread that starts takes a core for some tens of milliseconds, and repairing goes first.
+   * Resolves when a replacement for the dead `thread` may start: shortly after its actors have moved away,
+   * or as soon as no other thread could host them. Starting a thread occupies a core for tens of
+   * milliseconds, and the repair has priority.
    */
   async vacated(thread: ThreadIndex, closing: AbortSignal): Promise<void> {
     const ended = AbortSignal.any([closing, this.#ending.signal]);
     for (let waitedMs = 0; !ended.aborted && this.#isHome(thread); waitedMs += LOOK_MS) {
       if (!hasThreads(this.#memory)) return;
-      // What cannot be repaired now is tried again.
+      // A repair that fails is retried in the next iteration.
       if (waitedMs >= OWN_REPAIR_MS)
         await this.#link?.run(repair(this.#link.client)).catch(() => {});
       await unheldDelay(LOOK_MS, ended);
@@ -87,7 +93,7 @@ export class Supervision {
   }
 
   onMessage({ stalled, incarnation }: StalledMessage): void {
-    // The stalled one may have been replaced meanwhile.
+    // Ignore the message if the stalled thread has already been replaced.
     if (this.#memory.threads.incarnation(stalled) !== incarnation) return;
     void this.#system?.kill(stalled);
   }

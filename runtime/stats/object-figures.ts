@@ -1,4 +1,4 @@
-/** What the log tells of objects without a view of them: their bytes, and how often they are changed. */
+/** Reads statistics about objects from the log, without opening them: their sizes and rates of change. */
 import type { Position, StreamId } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Turns } from '../log/turns.ts';
@@ -13,7 +13,7 @@ import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts
 
 const SAMPLES_MAX = 256;
 
-/** The states in the newest checkpoint. */
+/** Returns the section of each object in the newest checkpoint. */
 export function* lastSections({ client, playback }: PastWorld): Procedure<Sections> {
   for (let before: Position = -1; ; ) {
     const newest = yield* newestCheckpoint(client, playback.loader);
@@ -21,7 +21,7 @@ export function* lastSections({ client, playback }: PastWorld): Procedure<Sectio
     try {
       return yield* sectionsOf(client, playback.loader, newest.position);
     } catch (error) {
-      // A newer one has replaced it.
+      // The checkpoint was trimmed during the read. Retry if a newer checkpoint has replaced it.
       if (!isTrimmedError(error) || newest.position === before) throw error;
       before = newest.position;
     }
@@ -29,8 +29,8 @@ export function* lastSections({ client, playback }: PastWorld): Procedure<Sectio
 }
 
 /**
- * How many changes each stream has in [from, to), those of transactions that have lost included. Estimated
- * from samples if there are many positions.
+ * Counts the changes of each stream in [from, to), including those of aborted transactions. If there are
+ * many positions, the counts are estimated from samples.
  */
 export function* countChanges(
   { client, playback }: PastWorld,
@@ -42,7 +42,7 @@ export function* countChanges(
   const counts = new Map<StreamId, number>();
   const turns = new Turns(client.context);
   for (let i = 0; i < samples; i++) {
-    // At random within its part: a program may change its objects in step with any stride.
+    // Sample at random within each interval: a fixed stride could coincide with a pattern in the workload.
     const position = first + Math.floor(((i + client.context.random()) * (to - first)) / samples);
     for (const stream of changedAt(playback.loader, position)) {
       counts.set(stream, (counts.get(stream) ?? 0) + (to - from) / samples);
@@ -52,7 +52,7 @@ export function* countChanges(
   return counts;
 }
 
-/** A stream for each change. Waits for no writer. */
+/** Returns the stream of each change in the entry at `position`. Does not wait for an unfinished entry. */
 function changedAt(loader: EntryLoader, position: Position): StreamId[] {
   const streams: StreamId[] = [];
   const has = (stream: StreamId): boolean => {
@@ -62,7 +62,7 @@ function changedAt(loader: EntryLoader, position: Position): StreamId[] {
   try {
     const batch = loader.tryLoad(position);
     for (const record of typeof batch === 'object' ? batch.records : []) {
-      // Its parts are not read: the streams of its entry say enough.
+      // For a large change, use the streams of its entry instead of reading its parts.
       if (record.kind === RecordKind.LARGE) loader.tryLoad(position, { has });
       for (const one of record.kind === RecordKind.COMMIT ? record.updates : [record]) {
         if (one.kind === RecordKind.UPDATE && !isRelocation(one))

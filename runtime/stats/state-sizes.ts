@@ -1,7 +1,8 @@
 /**
- * The current size of every object's state, for `stats().memory`, `metrics()`, `objects()` and the dashboard.
- * A size is known only by encoding the state. So a thread that reads these figures encodes the states in the
- * background after they have changed, and writes nothing to the log. Other threads pay nothing.
+ * Measures the size of every object's state, for `stats().memory`, `metrics()`, `objects()` and the
+ * dashboard. The only way to learn a size is to encode the state. A thread that reads these statistics
+ * therefore encodes the states in the background after they have changed, without writing to the log. Other
+ * threads pay nothing.
  */
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -13,15 +14,15 @@ import type { ObjectId } from '../objects/records/record.ts';
 import type { Views } from '../objects/views.ts';
 import { lastSections } from './object-figures.ts';
 
-/** How often the tail is compared with the last measurement, and for how long after the last read. */
+/** How often to check whether the log has changed, and for how long after the last read to keep checking. */
 const [POLL_MS, WATCH_MS] = [250, 300_000];
-/** Measuring takes at most this share of the time, after a burst of at most this duration. */
+/** Measuring uses at most this fraction of the time, after an initial burst of at most this duration. */
 const [TIME_SHARE, BURST_MS] = [1 / 20, 2000];
 /** How long the first blocking read, and any awaited read, waits for a measurement. */
 const [BLOCK_MS_MAX, WAIT_MS_MAX] = [100, 500];
 
 export interface Sizes {
-  /** What counts against the limit. */
+  /** The bytes that count against the limit. */
   readonly used: number;
   readonly bytes: ReadonlyMap<ObjectId, number>;
 }
@@ -42,21 +43,22 @@ export class StateSizes {
     this.#views = views;
   }
 
-  /** The last result. Starts nothing. */
+  /** The latest result. Reading it does not start a measurement. */
   get latest(): Sizes {
     return this.#sizes ?? { used: this.#views.client.memory.views.states(), bytes: new Map() };
   }
 
-  /** Keeps the sizes current from now on. Only a read that starts the polling blocks, briefly. */
+  /** Returns the sizes, and keeps measuring in the background. Only the read that starts this blocks. */
   readSync(): Sizes {
-    // In a transaction's body or in apply(), the views are not at a position of the log.
+    // Inside a transaction or apply(), the views do not correspond to a log position, and cannot be
+    // measured.
     if (running.length > 0 || this.#views.playback.isApplying || !this.#isOpen) return this.latest;
     if (this.#watch()) this.#views.link.runSync(this.#catchUp(BLOCK_MS_MAX));
     else this.#measureIfDue();
     return this.latest;
   }
 
-  /** As readSync, but never blocks. */
+  /** Like readSync(), but waits for the measurement asynchronously. */
   async read(): Promise<Sizes> {
     if (!this.#isOpen) return this.latest;
     this.#watch();
@@ -64,7 +66,7 @@ export class StateSizes {
     return this.latest;
   }
 
-  /** Also cancels a measurement, so that close() does not wait for it. */
+  /** Stops polling, and cancels any measurement so that close() does not wait for it. */
   end(): void {
     this.#hasEnded = true;
     clearInterval(this.#timer);
@@ -78,7 +80,7 @@ export class StateSizes {
     return this.#views.client.context.now();
   }
 
-  /** Returns whether the polling starts now. It keeps no thread alive. */
+  /** Starts or extends the polling, which does not keep the thread alive. Returns true if it was started. */
   #watch(): boolean {
     this.#readMs = this.#now();
     if (this.#timer !== undefined) return false;
@@ -92,7 +94,7 @@ export class StateSizes {
 
   *#catchUp(timeoutMs: number): Procedure<void> {
     const [tail, endMs] = [this.#views.client.tail(), this.#now() + timeoutMs];
-    // A measurement that is under way may have started before the last change.
+    // Wait for the measurement in progress first. It may have started before the last change.
     while (this.#isMeasuring && this.#now() < endMs) yield* pause(1);
     if (this.#measuredAt < tail) this.#measureIfDue();
     while (this.#isMeasuring && this.#now() < endMs) yield* pause(1);
@@ -103,7 +105,7 @@ export class StateSizes {
     if (this.#isMeasuring || !this.#isOpen || this.#now() < this.#nextMs) return;
     if (client.tail() === this.#measuredAt) return;
     this.#isMeasuring = true;
-    // After a failure, such as a trim that overtook it, the next poll tries again.
+    // After a failure, such as a concurrent trim, the next poll tries again.
     link.run(this.#measure()).catch(() => {});
   }
 
@@ -123,7 +125,9 @@ export class StateSizes {
     }
   }
 
-  /** Until the first measurement ends: the last checkpoint, plus everything that was appended after it. */
+  /**
+   * Estimates the sizes until the first measurement completes: the last checkpoint plus all later entries.
+   */
   *#upperBound(): Procedure<Sizes> {
     const { client, playback } = this.#views;
     const newest = yield* newestCheckpoint(client, playback.loader);

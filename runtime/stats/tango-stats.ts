@@ -1,4 +1,4 @@
-/** The figures that `tango.stats()` has, and where they come from. */
+/** The types of `tango.stats()`, and the functions that read the statistics from shared memory. */
 
 import { inspect } from 'node:util';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -12,87 +12,108 @@ import type { LogClient } from '../log/log-client.ts';
 import { dataBytesMax } from '../objects/checkpoints/data-limit.ts';
 import type { StateSizes } from './state-sizes.ts';
 
-/** Counters of the log; those of the thread start at its attachment. */
+/** The statistics that {@link Tango.stats} returns. See docs/operations/metrics.md. */
 export interface TangoStats {
+  /**
+   * The state of the log. `tail` is the next free position, and there are no holes below `decidedMark`.
+   * `epoch` is the epoch of the projection, `streams` is the number of streams, and `units` has the {@link
+   * UnitStats} of each storage unit.
+   */
   readonly log: {
-    /** Next position to be granted. */
+    /** The next position to be granted. */
     readonly tail: number;
-    /** Every position below it is decided. */
+    /** Every position below this mark is decided: it holds data or junk, or has been trimmed. */
     readonly decidedMark: number;
     readonly epoch: number;
     readonly streams: number;
-    /** Per storage unit: addresses written, trimmed, and chunks of entry bytes free now. */
+    /** The usage of each storage unit. */
     readonly units: readonly UnitStats[];
   };
-  /** Of this thread, up to date. */
+  /** The counters of this thread, since it opened or attached to the log. */
   readonly thread: Readonly<Record<ThreadCounter, number>>;
-  /** Summed over all threads that ever were. */
+  /**
+   * The counters summed over all threads, past and present. They are current even for a thread that is
+   * blocked or was killed.
+   */
   readonly all: Readonly<Record<ThreadCounter, number>>;
   /**
-   * Bytes of all states, and where ERR_LOG_FULL begins. Reading it starts measuring:
-   * docs/operations/metrics.md.
+   * The size of all objects in bytes: `used` is their current size, and `limit` is about where changes
+   * begin to fail with `ERR_LOG_FULL` or `ERR_DISK_FULL`. Reading this field starts measuring the objects
+   * in the background, and the first read blocks for up to 100 ms.
    */
   readonly memory: { readonly used: number; readonly limit: number };
-  /** The same as `memory`. */
+  /** The same values as {@link memory}, under the names `bytes` and `bytesMax`. */
   readonly states: StatesStats;
-  /** Of this thread. */
+  /** The views of this thread. It has played the log up to `position`, exclusive, and has `objects` open. */
   readonly views: {
-    /** Every entry below it is in the views. */
+    /** The views reflect every entry below this position. */
     readonly position: number;
-    /** Objects that are open. */
+    /** The number of objects that are open. */
     readonly objects: number;
   };
-  /** Operations of this thread under way. */
+  /** The number of this thread's log operations that are in progress. */
   readonly busy: number;
-  /** Threads attached to the log now, the owner included. */
+  /** The number of threads that are attached now, including the thread that opened the log. */
   readonly attached: number;
-  /** Of a log that is kept on disk. */
+  /** The statistics of the store, or `undefined` if the log is not on disk. */
   readonly disk: DiskStats | undefined;
-  /** Of a log that processes share. */
+  /** The statistics of the cluster, or `undefined` if the log is not in etcd. */
   readonly cluster: ClusterStats | undefined;
 }
 
 /** How much of the log the states of all objects take up. */
 export interface StatesStats {
   readonly bytes: number;
-  /** For more there may be no room: ERR_LOG_FULL. */
+  /** The size beyond which changes may fail with ERR_LOG_FULL. */
   readonly bytesMax: number;
 }
 
+/** The statistics of a log in etcd: `tango.stats().cluster`. */
 export interface ClusterStats {
-  /** The number of this process there. */
+  /** The number that identifies this process among the processes that share the log. */
   readonly process: number;
-  /** How many processes have the log, as far as this one knows. */
+  /** The number of processes that have the log open, as far as this process knows. */
   readonly processes: number;
-  /** The cluster has not heard of this process for so long that it may have lost its locks. */
+  /** Whether this process has been out of contact with etcd for so long that it may have lost its locks. */
   readonly isCutOff: boolean;
 }
 
+/** The statistics of a log on disk: `tango.stats().disk`. */
 export interface DiskStats {
-  /** Positions in the log that the disk does not have yet. */
+  /** The number of positions that are in the log but not yet durable. */
   readonly behind: number;
-  /** Times the disk was waited for, and bytes written, since the log was opened. */
+  /** The number of batches that have been written and synced since the log was opened. */
   readonly syncs: number;
+  /** The number of bytes that have been written since the log was opened. */
   readonly bytes: number;
-  /** The longest that a write and its sync have taken. */
+  /** The longest time that writing and syncing one batch has taken, in milliseconds. */
   readonly slowestSyncMs: number;
-  /** Size of the store's file. */
+  /** The size of the store's file in bytes. */
   readonly fileBytes: number;
-  /** What opening the store took; the owner's. */
+  /**
+   * The cost of opening the store: the number of `positions` read, the `cutBytes` discarded from an
+   * unfinished write, and the time in `ms`. It is `undefined` in attached threads.
+   */
   readonly recovered: Recovered | undefined;
 }
 
+/** The usage of one storage unit: an element of `tango.stats().log.units`. */
 export interface UnitStats {
+  /** The id of the storage unit. */
   readonly unit: number;
+  /** One past the highest address that has been written. An address is the unit's own index of an entry. */
   readonly writtenLimit: number;
+  /** The address below which the unit has dropped all entries. */
   readonly watermark: number;
+  /** The number of memory chunks that the unit may use for entries. */
   readonly chunks: number;
+  /** The number of those chunks that are free. */
   readonly freeChunks: number;
 }
 
 /**
  * Adds `memory` and `states` as getters. Measuring the states takes time, so a program that reads only the
- * other figures must not start it.
+ * other statistics must not start it.
  */
 export function withMemory(
   others: Omit<TangoStats, 'memory' | 'states'>,
@@ -147,7 +168,7 @@ export function unitStats(memory: LogMemory, unit: number): UnitStats {
   };
 }
 
-/** Threads that are attached now, the owner included; or those of them that `counts`. */
+/** Counts the attached threads, including the owner, for which `counts` returns true. */
 export function attachedTo(
   { threads, sizes }: LogMemory,
   counts: (thread: ThreadIndex) => boolean = () => true,

@@ -8,38 +8,41 @@ import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
 import { refuseDeno } from '../../../common/other-runtimes.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 
+/** The etcd cluster that stores a log, and how to connect to it. See docs/operations/etcd.md. */
 export interface EtcdOptions {
   /**
    * The addresses of 1 to 64 members of the cluster, as `host:port` or as URLs. An `https://` URL uses TLS.
+   * The members are tried in turn, so list all of them. Learners may be included.
    */
   readonly endpoints: readonly string[];
   /**
-   * The key prefix of the log: all of its keys begin with the prefix and a slash. Each log needs its own
-   * prefix, and no other keys may be stored under it.
+   * The key prefix of the log: 1 to 512 bytes, without a trailing slash. All of the log's keys begin with
+   * the prefix and a slash. Each log needs its own prefix, and no other keys may be stored under it.
    */
   readonly prefix: string;
   /**
    * The CA certificates that the members' certificates are verified against, as PEM text or the path of a
    * PEM file.
-   *
-   * @default Node's trusted CA certificates
+   * @default Node's trusted CA certificates.
    */
   readonly ca?: string | undefined;
   /**
-   * The client certificate, as PEM text or the path of a PEM file, if the cluster requires one. Needs
+   * The client certificate, as PEM text or the path of a PEM file, if the cluster needs one. Requires
    * `key`.
    */
   readonly cert?: string | undefined;
   /** The private key of `cert`, as PEM text or the path of a PEM file. */
   readonly key?: string | undefined;
-  /** The name of the etcd user, if the cluster requires authentication. Needs `password`. */
+  /**
+   * The name of the etcd user, if the cluster requires authentication. The user must have permission to
+   * read and write the prefix. Requires `password`.
+   */
   readonly user?: string | undefined;
   /** The password of `user`. */
   readonly password?: string | undefined;
   /**
    * How long an operation waits for the cluster before it fails, from 100 to 3,600,000 milliseconds.
-   *
-   * @default 10000
+   * @default `10000`
    */
   readonly timeoutMs?: number | undefined;
 }

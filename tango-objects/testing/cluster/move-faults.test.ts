@@ -203,7 +203,7 @@ inLongRun(test)('the thread that moves a log does not stand still', async () => 
   const broken = scene.link.broken();
   const moving = own.migrate({ etcd: scene.overLink });
   await broken;
-  assert.throws(() => map.setSync('x', 2), /this thread moves the log, and blocks/);
+  assert.throws(() => map.setSync('x', 2), /this thread is blocked while it migrates the log/);
   const change = codeOf(() => map.set('x', 3));
   assert.is(map.get('x'), 1);
   scene.link.mend();
