@@ -4,7 +4,7 @@ import { checkKeys, checkPosition, checkSignal, invalid } from '../common/argume
 import { TangoError } from '../common/tango-error.ts';
 import { nextTurn } from './log/abort.ts';
 import { checkStreams } from './log/append-arguments.ts';
-import { type FeedSource, feedIterable, type Reach } from './log/feed.ts';
+import { type FeedBounds, type FeedSource, feedIterable, type Reach } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
 import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
 import type { Procedure } from './log/procedure.ts';
@@ -53,7 +53,7 @@ export function readEntries(access: LogAccess, options: EntriesOptions): AsyncIt
   const signal = checkSignal(options.signal);
   const newSource = (): FeedSource<DataEntry> =>
     streams === undefined ? new LogSource(access, from) : new StreamSource(access, streams, from);
-  const bounds = {
+  const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
     isKept: live,
     signal,

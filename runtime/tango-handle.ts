@@ -65,7 +65,7 @@ function adviceOn(handle: unknown): string {
   if (inner !== undefined) return 'did you mean its property `handle`?';
   if (tangolog === undefined) return 'pass `tango.handle`, for example in `workerData`';
   // JSON and messages to other processes copy the buffers, so the memory is no longer shared.
-  return 'pass it in `workerData` or with `postMessage`; this one went through JSON, or is from another process';
+  return 'use `workerData` or `postMessage`; this one went through JSON, or is from another process';
 }
 
 /** What open() and attach() pass to the constructor of Tango. */

@@ -42,8 +42,8 @@ const DRAIN_MS_MAX = 5000;
 
 export class Tango implements AsyncDisposable {
   /**
-   * The handle that other threads pass to {@link attach}. It is structured-cloneable: `new Worker(file, {
-   * workerData: { handle: tango.handle } })`.
+   * The handle that other threads pass to {@link attach}. It is structured-cloneable:
+   * `new Worker(file, { workerData: { handle: tango.handle } })`.
    */
   declare readonly handle: TangoHandle;
   /** The shared log beneath the objects, for appending and reading raw entries. */

@@ -1,3 +1,6 @@
+/** The `durability` option and its validation. */
+import { checkKeys, invalid } from '../../common/arguments.ts';
+
 /**
  * Whether a change waits for the disk. It can be set for a log, an object or a transaction. See
  * docs/operations/durability.md.
@@ -6,8 +9,6 @@
  * - `'later'`: a call completes without waiting. Changes are flushed within about 100 ms, and a crash can
  *   lose them. {@link Tango.flush} waits for them.
  */
-import { checkKeys, invalid } from '../../common/arguments.ts';
-
 export type Durability = 'commit' | 'later';
 
 /** The options that every built-in object accepts. */

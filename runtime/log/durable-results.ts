@@ -173,13 +173,17 @@ export class KeptResults {
     return this.#waiting.length > 0;
   }
 
-  /** Wraps `told` in a completion that forwards the outcome once the log is durable. */
-  after<T>(told: Completion<T>): Completion<T> {
+  /** Returns a wrapper that forwards the outcome to `completion` once the log is durable. */
+  after<T>(completion: Completion<T>): Completion<T> {
     return {
       done: (value) =>
-        this.when((refusal) => (refusal === undefined ? told.done(value) : told.failed(refusal))),
+        this.when((refusal) =>
+          refusal === undefined ? completion.done(value) : completion.failed(refusal),
+        ),
       failed: (error) =>
-        isRefusedByDisk(error) ? told.failed(error) : this.when(() => told.failed(error)),
+        isRefusedByDisk(error)
+          ? completion.failed(error)
+          : this.when(() => completion.failed(error)),
     };
   }
 

@@ -21,10 +21,10 @@ import {
   type Timer,
 } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { LinkKind } from './client-options.ts';
+import type { LinkKind, Membership } from './client-options.ts';
 import { isRefusedByDisk, journalAwayError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
-import { KeptResults, type OwnStep } from './durable-results.ts';
+import { KeptResults, type KeptThread, type OwnStep } from './durable-results.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
@@ -75,7 +75,10 @@ export class MailboxLink {
   constructor(options: MailboxLinkOptions) {
     const { memory, kind, flight, thread } = options;
     this.thread = thread;
-    const membership = { ...membershipOf(memory), keepsJournalAway: this.#keepsJournalAway };
+    const membership: Membership = {
+      ...membershipOf(memory),
+      keepsJournalAway: this.#keepsJournalAway,
+    };
     this.client = new LogClient({ ...options, link: kind, membership });
     openPins(this.client, thread);
     this.#host = new ActorHost({
@@ -95,7 +98,7 @@ export class MailboxLink {
     this.#ownStep = options.ownStep?.(this.client);
     const soon = (task: () => void, isAtOnce: boolean): void =>
       isAtOnce ? this.atTurnEnd(task) : setImmediate(task);
-    const waiting = { kick: kickNow, own: this.#ownStep, soon };
+    const waiting: KeptThread = { kick: kickNow, own: this.#ownStep, soon };
     this.#disk = memory.capabilities.hasDurableMark
       ? new KeptResults(this.client, waiting)
       : undefined;
@@ -110,7 +113,7 @@ export class MailboxLink {
       wanted: () => this.#isBusy(),
       untilTimer: () => this.#host.untilTimer(),
       yieldsAfterWork: () => this.client.settled !== settled,
-      // Replies from etcd take milliseconds, so spinning for them would be wasteful.
+      // Replies from etcd take milliseconds, so the event loop must not block to wait for them.
       isForIo: !memory.capabilities.appendsLocally,
       resting: (isAsleep) => {
         if (isAsleep) this.client.counters.sleeps++;

@@ -126,7 +126,7 @@ function propose({ memory, incarnation }: LogAccess, next: Projection, { sequenc
  */
 function checkRoom({ map, memory }: LogAccess, change: Change, spares: number): void {
   if (change.add !== undefined && spares < change.add) {
-    const text = `there are not enough spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
+    const text = `too few spare storage units: add=${change.add}, spare=${spares}; raise spareUnits`;
     throw new TangoError('ERR_LOG_FULL', text);
   }
   if (change.asked && memory.layoutStore.isNearlyFull()) {
