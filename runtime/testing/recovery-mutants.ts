@@ -263,12 +263,18 @@ export const RECOVERY_MUTANTS: readonly SeenMutation[] = [
     what: 'streams are checkpointed before the sequencer is built',
     file: 'runtime/recovery/stream-checkpointer',
     edits: [['built === 0', 'false']],
-    seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'none is written'],
+    seenBy: [
+      'tango-objects/testing/checkpoints/stream-checkpoints',
+      'writes no stream checkpoint before the sequencer of a store is built',
+    ],
   },
   {
     what: 'an empty checkpoint of the streams is trusted',
     file: 'runtime/recovery/sequencer-build',
     edits: [['&& mayBeOfStore', '&& false']],
-    seenBy: ['tango-objects/testing/checkpoints/stream-checkpoints', 'hides nothing'],
+    seenBy: [
+      'tango-objects/testing/checkpoints/stream-checkpoints',
+      'an empty stream checkpoint from an earlier version hides no streams',
+    ],
   },
 ];

@@ -170,7 +170,7 @@ export function testMutants(mutants: Suite, all: readonly SeenMutation[]): void 
   for (const mutant of chosen) {
     const { what, seenBy, andBy, isHarmless = false } = mutant;
     for (const by of andBy === undefined ? [seenBy] : [seenBy, andBy]) {
-      mutants(`${by[0]} ${isHarmless ? 'accepts' : 'sees'} that ${what}`, async () => {
+      mutants(`${by[0]} ${isHarmless ? 'accepts' : 'catches'} that ${what}`, async () => {
         const expected = by[1] instanceof RegExp ? by[1] : FAILED_CASE;
         const enough = VERBOSE || isHarmless ? undefined : expected;
         const { status, output } = await runTest(edit(mutant), by, enough);

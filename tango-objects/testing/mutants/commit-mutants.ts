@@ -43,7 +43,10 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'states offered for a different mark are accepted',
     file: 'shared-memory/view-table',
     edits: [['OFFERED_MARK) !== mark + 1', 'OFFERED_MARK) === 0']],
-    seenBy: ['tango-objects/testing/checkpoints/following', 'gets the states of what others write'],
+    seenBy: [
+      'tango-objects/testing/checkpoints/following',
+      'the writer of a checkpoint receives the states of objects that other',
+    ],
   },
   {
     what: 'a whole-object read does not conflict with a change to a key',
@@ -187,19 +190,22 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'pruning the checkpoint table loses the limit in force',
     file: 'runtime/objects/base/checkpoint-table',
     edits: [['rest.#limitBefore = rest.highestLimit = this.limitAt(trimmed);', '']],
-    seenBy: ['runtime/objects/base/checkpoint-table', 'but no limit that applies to what is left'],
+    seenBy: [
+      'runtime/objects/base/checkpoint-table',
+      'drops trimmed records, but keeps the limits that apply to the',
+    ],
   },
   {
     what: 'a late view does not load the checkpoints before the one that it starts from',
     file: PLAYBACK,
     edits: [['this.judge.learnAll(all);', '', 'everywhere']],
-    seenBy: [CHECKPOINTS, 'holds on behind the mark'],
+    seenBy: [CHECKPOINTS, 'the limit of a checkpoint still applies after the next mark'],
   },
   {
     what: 'a feed does not load the checkpoints below its start',
     file: FEED,
     edits: [['this.#judge.learnAll(yield* checkpointsInLog(', 'void (yield* checkpointsInLog(']],
-    seenBy: [CHECKPOINTS, 'holds on behind the mark'],
+    seenBy: [CHECKPOINTS, 'the limit of a checkpoint still applies after the next mark'],
   },
   {
     what: 'a historical view is decided using only recent checkpoints',
@@ -217,19 +223,19 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'the commit outcomes in a checkpoint are ignored',
     file: JUDGE,
     edits: [['#known(position, index) {', '#known(position, index) { return undefined;']],
-    seenBy: [CHECKPOINTS, 'tells what has aborted'],
+    seenBy: [CHECKPOINTS, 'a checkpoint lists the aborted commits among the retained entries'],
   },
   {
     what: 'a checkpoint omits its list of aborted commits',
     file: 'runtime/objects/checkpoints/aborted-range',
     edits: [['aborted.push([position, index]);', '']],
-    seenBy: [CHECKPOINTS, 'tells what has aborted'],
+    seenBy: [CHECKPOINTS, 'a checkpoint lists the aborted commits among the retained entries'],
   },
   {
     what: 'a cached verdict is used for any entry that maps to its slot',
     file: 'shared-memory/verdict-cache',
     edits: [['if (Math.floor(slot / RECORDS_FACTOR) !== position + 1)', 'if (slot === 0)']],
-    seenBy: [COMMITS, 'is of its own entry'],
+    seenBy: [COMMITS, 'a cached verdict is used only for its own entry'],
   },
   {
     what: 'a cached verdict is used for every record in its entry',
@@ -241,7 +247,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'the states of unhosted objects include changes after the mark',
     file: RUN,
     edits: [['(early.players, offered), covered)', '(early.players, offered), client.tail())']],
-    seenBy: [CHECKPOINTS, 'are of its mark'],
+    seenBy: [CHECKPOINTS, 'a checkpoint stores the states at its mark, regardless of later'],
   },
   {
     what: 'a checkpoint claims to cover one entry beyond its mark',
@@ -249,7 +255,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     edits: [
       ['return { mark, covered, offered };', 'return { mark, covered: covered + 1, offered };'],
     ],
-    seenBy: [CHECKPOINTS, 'are of its mark'],
+    seenBy: [CHECKPOINTS, 'a checkpoint stores the states at its mark, regardless of later'],
   },
   {
     what: 'a checkpoint is written although some object states are missing',
@@ -261,7 +267,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'a checkpoint ignores holds',
     file: RUN,
     edits: [['Math.min(mark.held, covered, lowestHold())', 'covered']],
-    seenBy: [CHECKPOINTS, 'a snapshot that is held is kept'],
+    seenBy: [CHECKPOINTS, 'a held snapshot is not trimmed, and its transaction can commit'],
   },
   {
     what: 'a trim ignores holds',
@@ -276,7 +282,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
       ['yield* replacedTo(client, playback.loader)', 'playback.position'],
       ['trimPrefix(client, position, lowestNeeded)', 'trimPrefix(client, position)'],
     ],
-    seenBy: [CHECKPOINTS, 'a snapshot that is held is kept'],
+    seenBy: [CHECKPOINTS, 'a held snapshot is not trimmed, and its transaction can commit'],
   },
   {
     what: 'a trim ignores commits between the mark and the record',
@@ -294,19 +300,22 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'a trim ignores the parts of retained large records',
     file: 'runtime/objects/checkpoints/aborted-range',
     edits: [['limit = Math.min(limit, lowestOf(record));', '']],
-    seenBy: [CHECKPOINTS, 'among the entries that stay'],
+    seenBy: [CHECKPOINTS, 'among the retained entries'],
   },
   {
     what: 'the limit of a trimmed checkpoint no longer applies',
     file: 'runtime/objects/base/checkpoint-table',
     edits: [['this.#limitBefore, first, told, below', 'this.#limitBefore, below']],
-    seenBy: [CHECKPOINTS, 'where the next one tells nothing'],
+    seenBy: [CHECKPOINTS, 'the limit of a trimmed checkpoint applies to commits that the next'],
   },
   {
     what: 'only the first remaining checkpoint supplies the earlier limits',
     file: 'runtime/objects/base/checkpoint-table',
     edits: [['this.#limitBefore, first, told, below', 'this.#limitBefore, first, below']],
-    seenBy: ['runtime/objects/base/checkpoint-table', 'comes after a trim'],
+    seenBy: [
+      'runtime/objects/base/checkpoint-table',
+      'a thread that starts after a trim knows the limits that applied',
+    ],
   },
   {
     what: 'an overtaken checkpoint fails instead of retrying',
@@ -330,7 +339,7 @@ export const COMMIT_MUTANTS: readonly SeenMutation[] = [
     what: 'history is retained although the log is at its limit',
     file: TRIMMER,
     edits: [['*trim(isTooLong) {', '*trim(isTooLong) { isTooLong = () => false;']],
-    seenBy: [COMPACTION, 'gives way to the limit'],
+    seenBy: [COMPACTION, 'the size limit takes precedence over historyBytes'],
   },
   {
     what: 'a large record whose part list is itself split is ignored',

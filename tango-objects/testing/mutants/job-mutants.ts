@@ -13,7 +13,7 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
     what: 'a thread can finish a job that it has lost',
     file: TABLE,
     edits: [[' && job.attempt === attempt', '']],
-    seenBy: [RULES, 'the next attempt is not'],
+    seenBy: [RULES, 'a thread that has lost a job cannot finish, fail or release the next'],
   },
   {
     what: "a released attempt can finish another thread's attempt",
@@ -25,19 +25,19 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
     what: "a thread's exit also releases the jobs of other threads",
     file: RULES,
     edits: [[' || incarnationOf(job.worker) !== thread', '']],
-    seenBy: [RULES, 'its jobs are for others'],
+    seenBy: [RULES, "a thread's crash costs its jobs an attempt, and other threads can"],
   },
   {
     what: 'a job added under the key of a running job is lost',
     file: RULES,
     edits: [['table.set(withSuccessor(job, added));', ';']],
-    seenBy: [RULES, 'waits for its end'],
+    seenBy: [RULES, 'a job that is added while its key is running waits for that run to end'],
   },
   {
     what: 'speculatively added jobs consume job numbers',
     file: TABLE,
     edits: [['= below;\n            this.#added = added;', '= below;']],
-    seenBy: [RULES, 'trials leave no trace'],
+    seenBy: [RULES, 'thousands of jobs stay in order, and speculative changes are fully'],
   },
   {
     what: 'a stopped thread can still take a job',
@@ -61,7 +61,7 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
     what: 'a successor replaces the retry before the successor is due',
     file: 'tango-objects/jobs/job-schedule',
     edits: [['!bothRepeat && next.dueAt > now', 'false']],
-    seenBy: [RULES, 'a successor keeps its time'],
+    seenBy: [RULES, 'a successor retains its due time, and the job is retried, after'],
   },
   {
     what: 'format 1 is replayed with the backoff of format 2',
@@ -72,7 +72,10 @@ export const JOB_MUTANTS: readonly SeenMutation[] = [
         'Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX))',
       ],
     ],
-    seenBy: ['tango-objects/jobs/format-1-rules', 'byte for byte'],
+    seenBy: [
+      'tango-objects/jobs/format-1-rules',
+      'operations replay to byte-for-byte the same states as in the released',
+    ],
   },
   {
     what: 'a dead thread retains its jobs',

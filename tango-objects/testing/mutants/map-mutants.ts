@@ -11,7 +11,7 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     what: 'an expiry deletes an entry that was renewed',
     file: VIEW,
     edits: [['this.hasEffect(operation) && this.#delete', 'this.#delete']],
-    seenBy: [TEST, 'only with that deadline'],
+    seenBy: [TEST, 'apply() expires an entry only if its deadline matches'],
   },
   {
     what: 'feeds report an expiry that lost the race with a renewal',
@@ -41,13 +41,13 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     what: 'a read-only transaction deletes expired entries',
     file: EXPIRY,
     edits: [['if (this.time.isReadOnly)', 'if (false)']],
-    seenBy: [TEST, 'a read-only body'],
+    seenBy: [TEST, 'a read-only transaction hides expired entries and changes nothing'],
   },
   {
     what: 'rolling back a nested transaction discards the expiries that it found',
     file: EXPIRY,
     edits: [['body.atEnd(() => this.#delete(own, areMore));', '']],
-    seenBy: [TEST, 'a part of the body'],
+    seenBy: [TEST, 'a commit deletes the expired entries that a nested transaction found'],
   },
   {
     what: 'a transaction that skips a backlog of expired keys conflicts only with the first of them',
@@ -59,7 +59,7 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     what: 'the clock advances during a transaction',
     file: TIME,
     edits: [['current.beganAt ??= Date.now()', 'Date.now()']],
-    seenBy: [TEST, 'time stands still'],
+    seenBy: [TEST, 'the clock is frozen during a transaction'],
   },
   {
     what: 'a conditional change checks a stale view',
@@ -77,7 +77,7 @@ export const MAP_MUTANTS: readonly SeenMutation[] = [
     what: 'every thread sweeps',
     file: EXPIRY,
     edits: [['return sweeper !== undefined &&', 'return false &&']],
-    seenBy: [TEST, 'gives way'],
+    seenBy: [TEST, 'a thread yields to another sweeping thread, and takes over if that'],
   },
   {
     what: 'checkpoints omit deadlines',

@@ -14,18 +14,18 @@ export const WATCHING_MUTANTS: readonly SeenMutation[] = [
     what: 'copies never release their hold on the log',
     file: 'runtime/objects/history/copies',
     edits: [['holds.release(held);', ';']],
-    seenBy: [WATCHING, 'trims overtake'],
+    seenBy: [WATCHING, 'an export restarts when a trim overtakes it, and eventually places a'],
   },
   {
     what: 'any secret of the right length grants access to data',
     file: 'runtime/dashboard/dashboard',
     edits: [[' && timingSafeEqual(given, wanted)', '']],
-    seenBy: [WATCHING, 'only with its secret'],
+    seenBy: [WATCHING, 'the dashboard shows data only at its secret URL, and escapes markup'],
   },
   {
     what: 'entries are shown without the secret',
     file: 'runtime/dashboard/dashboard',
     edits: [['showsData && objects !== undefined', 'objects !== undefined']],
-    seenBy: [WATCHING, 'only with its secret'],
+    seenBy: [WATCHING, 'the dashboard shows data only at its secret URL, and escapes markup'],
   },
 ];

@@ -46,7 +46,10 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'every thread that was ever the last writer of an object offers its state',
     file: 'runtime/objects/playback/state-restorer',
     edits: [['player.writer = undefined;', '']],
-    seenBy: ['tango-objects/testing/checkpoints/following', 'one thread gives a state'],
+    seenBy: [
+      'tango-objects/testing/checkpoints/following',
+      'only one thread offers the state of an object that several threads',
+    ],
   },
   {
     what: 'versions are reset by a checkpoint',
@@ -54,7 +57,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     edits: [['entries.set(key, kept, version,', 'entries.set(key, kept, 0,']],
     seenBy: [
       'tango-objects/testing/checkpoints/checkpoint',
-      'after a trim is what the others are, direct',
+      'after a trim equals the other views, direct',
     ],
   },
   {
@@ -85,7 +88,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a reader continues past a trim regardless of what was trimmed',
     file: 'runtime/objects/records/trimmed-range',
     edits: [['reader.nextPosition >= Math.max(', 'true || Math.max(']],
-    seenBy: [TRIMMED, 'it fails where'],
+    seenBy: [TRIMMED, 'a feed fails if a trim removed a plain change, a transaction or a'],
   },
   {
     what: 'a feed reports aborted commits',
@@ -111,13 +114,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a thread can still write after losing its session',
     file: OUTBOX,
     edits: [['if (!changes.some(isOver))', 'if (true)']],
-    seenBy: [EXPIRED, 'the next change is refused'],
+    seenBy: [EXPIRED, 'the next change of any kind is rejected, exactly once'],
   },
   {
     what: 'a lock request from an ended session is granted',
     file: 'tango-objects/lock/lock-table',
     edits: [['|| own?.isLive(request.session) !== true', '|| own === undefined']],
-    seenBy: [EXPIRED, 'asked for again'],
+    seenBy: [EXPIRED, 'a lock request from a session that has just ended is retried'],
   },
   {
     what: 'a write-only thread never learns that an object was dropped',
@@ -129,7 +132,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a drop does not count as a change to the object',
     file: 'runtime/objects/hosting/directory',
     edits: [['this.#binding.changeSync(updateWith(entry.id, [], new Uint8Array(0)), false);', '']],
-    seenBy: [DROP, 'begins again'],
+    seenBy: [DROP, 'a commit that read a dropped object aborts'],
   },
   {
     what: "an object that reuses another object's stream also reuses its id",
@@ -159,7 +162,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: "a transaction's speculative changes are not rolled back",
     file: 'runtime/objects/base/trials',
     edits: [['trial.undo();', ';']],
-    seenBy: [OBJECTS, 'the body sees its own changes'],
+    seenBy: [OBJECTS, 'a transaction sees its own changes in every read, and they are rolled'],
   },
   {
     what: 'a snapshot is held only after the transaction function has run',
@@ -236,25 +239,28 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a commit without its read set can get a position above its snapshot',
     file: 'shared-memory/lane',
     edits: [['? onlyAt + 1', '? onlyAt + 2']],
-    seenBy: [COMMITS, 'leaves its reads out'],
+    seenBy: [COMMITS, 'omits its read set only at the position of its snapshot'],
   },
   {
     what: 'the changes of a nested transaction that threw are committed',
     file: TRANSACTION,
     edits: [['this.#changes.splice(first)', 'this.#changes.splice(Infinity)']],
-    seenBy: [OBJECTS, 'a transaction within another'],
+    seenBy: [OBJECTS, 'a nested transaction is part of the outer transaction'],
   },
   {
     what: 'a nested transaction has no speculative state of its own',
     file: 'runtime/objects/base/trials',
     edits: [['below.part < part &&', 'false &&']],
-    seenBy: ['tango-objects/testing/transactions/bodies', 'to take back a part'],
+    seenBy: [
+      'tango-objects/testing/transactions/bodies',
+      'the cost of rolling back a nested transaction depends only on its own',
+    ],
   },
   {
     what: "using a change's result in a transaction does not count as a read",
     file: TRANSACTION,
     edits: [['for (const key of update.keys)\n            this.read(participant, key);', '']],
-    seenBy: [OBJECTS, 'the result of a change in a body'],
+    seenBy: [OBJECTS, 'using the result of a change in a transaction reads its key'],
   },
   {
     what: 'a failed view is written to the checkpoint',
@@ -266,7 +272,10 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
         edits: [['hosted?.failure() === undefined ? player : undefined', 'player']],
       },
     ],
-    seenBy: ['tango-objects/testing/checkpoints/checkpoint', 'spoils no checkpoint'],
+    seenBy: [
+      'tango-objects/testing/checkpoints/checkpoint',
+      'a failed view does not corrupt a checkpoint',
+    ],
   },
   {
     what: 'changes copied into a checkpoint omit the earlier state',
@@ -278,7 +287,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a complete recorded history is applied without resetting the view',
     file: STATE,
     edits: [['into.reset();', ';']],
-    seenBy: [CHECKPOINTS, 'a history that begins there'],
+    seenBy: [CHECKPOINTS, 'a partly played view is reset before it restores a complete recorded'],
   },
   {
     what: 'diverging views are not reported',
@@ -314,13 +323,13 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'a relocation overwrites a newer value',
     file: PLACED,
     edits: [['|| !isSamePlace(kept.at, from)', '']],
-    seenBy: [REFERENCES, 'set anew after its deletion'],
+    seenBy: [REFERENCES, 'a relocation does not overwrite a key that was deleted and set again'],
   },
   {
     what: 'values are never relocated',
     file: RUN,
     edits: [['attempt === 0 && mayRelocate', 'false']],
-    seenBy: [REFERENCES, 'one turn and one transaction'],
+    seenBy: [REFERENCES, 'values set in one tick and in one transaction are each read from'],
   },
   {
     what: 'entries that views refer to are trimmed',
@@ -338,7 +347,7 @@ export const OBJECT_MUTANTS: readonly SeenMutation[] = [
     what: 'all changes of a transaction have the same location',
     file: PLAYBACK,
     edits: [['{ position, index, update, from }', '{ position, index, update: 0, from }']],
-    seenBy: [REFERENCES, 'one turn and one transaction'],
+    seenBy: [REFERENCES, 'values set in one tick and in one transaction are each read from'],
   },
   {
     what: 'a transaction continues after a value in its snapshot was trimmed',
